@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/humanize"
 	"ottla/internal/config"
 )
 
@@ -36,14 +34,8 @@ func FromHuman(kind kmsg.ConfigResourceType, key, text string) (string, error) {
 
 // ForPeople returns a time or a size with a unit, if [FromHuman] reads that back.
 func ForPeople(kind kmsg.ConfigResourceType, key, text string) string {
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 1000 {
-		return text
-	}
-	for _, short := range []string{humanize.ExactMillis(n), strings.ReplaceAll(humanize.ExactBytes(n), " ", "")} {
-		if back, err := FromHuman(kind, key, short); err == nil && back == text && len(short) < len(text) {
-			return short
-		}
+	if k := config.Find(kind, key); k != nil && k.Name == key {
+		return k.ForPeople(text)
 	}
 	return text
 }

@@ -9,6 +9,9 @@ import (
 // remaining ones. It does not change g.
 func (g GroupDetail) OnlyTopics(passes func(topic string) bool) GroupDetail {
 	g.MissingTopics = slices.DeleteFunc(slices.Clone(g.MissingTopics), func(topic string) bool { return !passes(topic) })
+	if g.DeadLetters != nil && !passes(g.DeadLetters.Topic) {
+		g.DeadLetters = nil
+	}
 	g.Members = slices.Clone(g.Members)
 	for i := range g.Members {
 		m := &g.Members[i]

@@ -59,6 +59,9 @@ type GroupDetail struct {
 
 	MissingTopics []string `json:"missing_topics,omitempty" doc:"that a streams group needs before it can run"`
 
+	DeadLetters *DeadLetters `json:"dead_letters,omitempty" doc:"of a share group that has a dead-letter topic"`
+	ReplaysOf   string       `json:"replays_of,omitempty" doc:"the share group whose replays keep their progress in this group, which has no lag"`
+
 	gone bool // the coordinator no longer has the group
 }
 
@@ -109,6 +112,8 @@ func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup)
 	for i := range details {
 		if IsShare(details[i].Type) {
 			c.addQueues(ctx, &details[i])
+		} else {
+			c.markReplays(ctx, &details[i])
 		}
 	}
 	return slices.DeleteFunc(details, func(g GroupDetail) bool { return g.gone }), nil

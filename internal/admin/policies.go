@@ -61,8 +61,3 @@ func checkPoliciesEnforced(ctx context.Context, c *Cluster) error {
 	}
 	return fmt.Errorf("topic policies need level %d of %s (upgrade all nodes to this release, and run: ottla cluster upgrade)", protocol.OttlaVersion2, protocol.FeatureOttla)
 }
-
-// AllowedForPeople returns what a rule allows, with units for times and sizes.
-func AllowedForPeople(r policy.Rule) string {
-	return r.FormatAllowed(func(number string) string { return ForPeople(kmsg.ConfigResourceTypeTopic, r.Property, number) })
-}

@@ -9,6 +9,10 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/base/humanize"
+	"ottla/internal/config"
+	"ottla/internal/protocol"
 )
 
 // A Quota is one limit of one entity.
@@ -54,10 +58,34 @@ func (c *Cluster) Quotas(ctx context.Context) ([]Quota, error) {
 			rows = append(rows, q)
 		}
 	}
-	slices.SortFunc(rows, func(a, b Quota) int {
-		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Key, b.Key))
-	})
+	slices.SortFunc(rows, compareQuotas)
 	return rows, nil
+}
+
+func compareQuotas(a, b Quota) int {
+	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Key, b.Key))
+}
+
+// SortQuotas returns the quotas of [Rules] in the order of [Cluster.Quotas].
+func SortQuotas(quotas []protocol.Quota) []Quota {
+	rows := []Quota{}
+	for _, q := range quotas {
+		rows = append(rows, Quota(q))
+	}
+	slices.SortFunc(rows, compareQuotas)
+	return rows
+}
+
+// Limit returns the quota's value with its unit, exactly. [ParseLimit] reads that back.
+func (q Quota) Limit() string {
+	number := strconv.FormatFloat(q.Value, 'f', -1, 64)
+	switch bytes := int64(q.Value); {
+	case q.Key == "request_percentage":
+		return number + " %"
+	case strings.HasSuffix(q.Key, "_byte_rate") && float64(bytes) == q.Value:
+		return humanize.ExactRate(bytes)
+	}
+	return number + "/s"
 }
 
 // AlterQuotas sets and ends limits of the entity that whose names; its key and value are ignored.
@@ -79,13 +107,22 @@ func (c *Cluster) AlterQuotas(ctx context.Context, whose Quota, ops []kadm.Alter
 	return nil
 }
 
-// ParseLimit reads the value of a quota: a number, or a count such as 10M.
+// ParseLimit reads the value of a quota: a number, a percentage, or what [ParseRate] reads.
 func ParseLimit(text string) (float64, error) {
-	if n, err := strconv.ParseFloat(text, 64); err == nil {
+	if n, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(strings.TrimSuffix(text, "/s"), "%")), 64); err == nil {
 		return n, nil
 	}
-	n, err := ParseCount(text)
+	n, err := ParseRate(text)
 	return float64(n), err
+}
+
+// ParseRate reads bytes a second: a size with a unit, such as 10MiB or 50 MB/s, or what
+// [ParseCount] reads. So a bare M is a million here, unlike in a setting.
+func ParseRate(text string) (int64, error) {
+	if text = strings.TrimSuffix(text, "/s"); strings.HasSuffix(text, "B") || strings.HasSuffix(text, "i") {
+		return config.ParseSize(text)
+	}
+	return ParseCount(text)
 }
 
 // thousands matches a number whose commas separate thousands, and are no decimal point.

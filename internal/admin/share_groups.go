@@ -88,6 +88,7 @@ func (c *Cluster) addQueues(ctx context.Context, g *GroupDetail) {
 		answer, err := c.client.Broker(int(leader)).Request(ctx, &protocol.DescribeQueuesRequest{Group: g.Name})
 		if resp, ok := answer.(*protocol.DescribeQueuesResponse); err == nil && ok && resp.ErrorCode == 0 {
 			setQueues(topics, resp.Partitions)
+			g.addDeadLetters(resp)
 		}
 	}
 }

@@ -46,6 +46,16 @@ func inNumbers(t kadm.TopicDetail) Topic {
 	return r
 }
 
+// TopicsWithoutSizes is [Cluster.Topics] for a user who may not describe the cluster.
+func TopicsWithoutSizes(topics []kadm.TopicDetail) (rows []Topic) {
+	for _, t := range topics {
+		row := inNumbers(t)
+		row.Bytes = -1
+		rows = append(rows, row)
+	}
+	return rows
+}
+
 // ID prints an id as Kafka does; kadm has slashes in it.
 func ID(id kadm.TopicID) string { return uuid.UUID(id).String() }
 

@@ -21,6 +21,15 @@ type Usage struct {
 	Consumers RackRates     `json:"consumers"`
 	Followers RackRates     `json:"followers"`
 	Missing   []int32       `json:"missing_brokers" doc:"brokers whose load is not included: they do not respond, or do not count it"`
+	OnlyUser  string        `json:"only_user,omitempty" doc:"the user, if it may not describe the cluster, and so sees only its own load"`
+}
+
+// OfUser returns what a user may see of u without Describe on the cluster. It has no racks.
+func (u Usage) OfUser(user string) Usage {
+	own := func(rows []ClientRates) []ClientRates {
+		return filled(slices.DeleteFunc(slices.Clone(rows), func(r ClientRates) bool { return r.User != user }))
+	}
+	return Usage{Users: own(u.Users), Clients: own(u.Clients), Missing: u.Missing, OnlyUser: user}
 }
 
 // ClientRates are the load of a user, or of one of its client ids.
@@ -70,6 +79,7 @@ func sumUsage(replies []reply[*protocol.DescribeUsageResponse]) Usage {
 			u.Missing = append(u.Missing, r.NodeID)
 			continue
 		}
+		u.OnlyUser = cmp.Or(u.OnlyUser, r.resp.OnlyUser)
 		seconds := float64(max(r.resp.WindowMs, 1)) / 1000
 		u.Consumers.add(r.resp.All, seconds)
 		u.Followers.add(r.resp.Followers, seconds)
@@ -128,7 +138,7 @@ type PrefixBytes struct {
 	Prefix      string `json:"prefix" doc:"(internal) has the cluster's own topics"`
 	Topics      int    `json:"topics"`
 	Partitions  int    `json:"partitions"`
-	Bytes       int64  `json:"bytes" doc:"of all replicas, on the brokers that respond"`
+	Bytes       int64  `json:"bytes" doc:"of all replicas, on the brokers that respond; 0 if unknown"`
 	RemoteBytes int64  `json:"remote_bytes" doc:"in the object store"`
 }
 

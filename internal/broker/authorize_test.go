@@ -32,6 +32,8 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		protocol.CallSchemaRegistryKey: true, // package rest authorizes what it carries
 		protocol.DescribeTablesKey:     true, // like ListTransactions
 		protocol.DescribeAuditKey:      true, // likewise
+		// Every user may see its own rules and load.
+		protocol.DescribeRulesKey: true, protocol.DescribeUsageKey: true,
 		// Every client may push its own metrics (KIP-714).
 		int16(kmsg.GetTelemetrySubscriptions): true, int16(kmsg.PushTelemetry): true,
 		// Everybody who has logged in may have tokens.
@@ -76,7 +78,6 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.ReportLogEndsKey: new(protocol.ReportLogEndsRequest), protocol.DescribeNodeKey: new(protocol.DescribeNodeRequest),
 			protocol.UndeleteRecordsKey: new(protocol.UndeleteRecordsRequest), protocol.FetchSchemasKey: new(protocol.FetchSchemasRequest),
 			protocol.DescribeDisksKey:      new(protocol.DescribeDisksRequest),
-			protocol.DescribeUsageKey:      new(protocol.DescribeUsageRequest),
 			protocol.DescribePrincipalsKey: new(protocol.DescribePrincipalsRequest),
 			protocol.CheckNodeKey:          new(protocol.CheckNodeRequest),
 			protocol.AlterSchemasKey:       new(protocol.AlterSchemasRequest),

@@ -1,11 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/hosting"
 	"ottla/internal/errcode"
 	"ottla/internal/protocol"
 )
@@ -16,13 +19,37 @@ func (b *Broker) describeQueues(ctx context.Context, req *protocol.DescribeQueue
 		return errcode.Response[*protocol.DescribeQueuesResponse](req, kerr.GroupAuthorizationFailed)
 	}
 	resp := new(protocol.DescribeQueuesResponse)
+	var lettersErr error
 	for _, s := range b.Queues.Standings() {
 		if s.Group == req.Group && b.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Describe, s.Topic) {
+			lettersErr = cmp.Or(lettersErr, s.LettersErr)
 			resp.Partitions = append(resp.Partitions, protocol.DescribeQueuesResponsePartition{
 				Topic: s.Topic, Partition: s.Partition, OldestMs: s.Oldest.Milliseconds(),
 				Acquired: s.Acquired, Available: s.Available, Delayed: s.Delayed, Archiving: s.Archiving,
 			})
 		}
 	}
+	resp.DeadLetters = b.describeDeadLetters(auth.Quietly(ctx), req.Group, lettersErr)
+	if replayed, ok := b.view.Image().ReplayedGroup(req.Group); ok {
+		resp.ReplaysOf = replayed
+	}
 	return resp
+}
+
+// describeDeadLetters returns [protocol.DescribeQueuesResponse].DeadLetters. failure is that of the
+// last attempt to write some.
+func (b *Broker) describeDeadLetters(ctx context.Context, group string, failure error) (d protocol.DescribedDeadLetters) {
+	img := b.view.Image()
+	topic := img.DeadLetterTopic(group)
+	seesTopic := b.authorizer.AllowsTopic(ctx, auth.Describe, topic)
+	if topic == "" || !seesTopic && !b.authorizer.Allows(ctx, auth.DescribeConfigs, auth.Group, group) {
+		return d
+	}
+	if err := cmp.Or(hosting.CheckDeadLetterTopic(img, b.view.Config(), topic), failure); err != nil {
+		d.Problem = fmt.Sprintf("%.1000s", err)
+	}
+	d.Topic = topic
+	d.Countable = seesTopic && img.TopicByName(topic) != nil && b.authorizer.AllowsTopic(ctx, auth.Read, topic) &&
+		b.authorizer.Allows(ctx, auth.Describe, auth.Group, protocol.ReplayGroup(group))
+	return d
 }

@@ -2,13 +2,12 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
-	"ottla/internal/errcode"
 	"ottla/internal/host/localapi"
 	"ottla/internal/observe/usage"
 	"ottla/internal/protocol"
@@ -41,14 +40,22 @@ func (f *fetching) countBytes() {
 	}
 }
 
-// describeUsage tells ottla's own client who causes the load of this broker.
-func (b *Broker) describeUsage(ctx context.Context, req *protocol.DescribeUsageRequest) *protocol.DescribeUsageResponse {
-	if !b.authorizer.AllowsCluster(ctx, auth.Describe) {
-		return errcode.Response[*protocol.DescribeUsageResponse](req, kerr.ClusterAuthorizationFailed)
-	}
+// describeUsage tells ottla's own client who causes the load of this broker. A user who may not
+// describe the cluster gets its own load.
+func (b *Broker) describeUsage(ctx context.Context, _ *protocol.DescribeUsageRequest) *protocol.DescribeUsageResponse {
 	s := b.Usage.Snapshot()
-	return &protocol.DescribeUsageResponse{WindowMs: max(s.Window, time.Second).Milliseconds(), All: recentLoad(s.All), Followers: recentLoad(s.Followers),
-		Users: each(s.Users, recentLoad), Clients: each(s.Clients, recentLoad)}
+	resp := &protocol.DescribeUsageResponse{WindowMs: max(s.Window, time.Second).Milliseconds(), Users: each(s.Users, recentLoad), Clients: each(s.Clients, recentLoad)}
+	if b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Describe) {
+		resp.All, resp.Followers = recentLoad(s.All), recentLoad(s.Followers)
+		return resp
+	}
+	user := localapi.ChargedClient(ctx).User
+	ofOthers := func(e protocol.UsageEntry) bool { return e.User != user }
+	resp.OnlyUser, resp.Users, resp.Clients = user, slices.DeleteFunc(resp.Users, ofOthers), slices.DeleteFunc(resp.Clients, ofOthers)
+	if len(resp.Users) > 0 {
+		resp.All = resp.Users[0]
+	}
+	return resp
 }
 
 func recentLoad(e usage.Entry) protocol.UsageEntry {

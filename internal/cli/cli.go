@@ -154,6 +154,7 @@ func (a *app) root() *cobra.Command {
 		a.backup(), a.restore(), a.profiles(),
 		a.bench(), offline(a.beside()), offline(a.generate()), a.debug(), offline(a.version()))
 	root.SetHelpCommand(a.help())
+	groupByTask(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.Version = versionInfo().String()
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -176,6 +177,7 @@ func (a *app) root() *cobra.Command {
 	f.StringArrayVarP(&a.properties, "property", "X", nil, "a client property, `key=value`; may be repeated")
 	f.DurationVar(&a.timeout, "timeout", 10*time.Second, "request timeout; if it is not given, produce and consume wait 30s for a partition that has no leader")
 	a.timeoutFlag = f.Lookup("timeout")
+	f.VisitAll(widenDuration)
 	f.BoolVarP(&a.verbose, "verbose", "v", false, "log requests to stderr; with serve, enable debug logging")
 	f.BoolVarP(&a.quiet, "quiet", "q", false, "print only results and errors")
 	f.BoolVar(&a.noColor, "no-color", false, "disable colours, like NO_COLOR")
@@ -236,6 +238,7 @@ func (a *app) leaf(l leaf) *cobra.Command {
 	f.BoolVar(&a.schema, "schema", false, "print the JSON Schema of the output and exit")
 	if l.flags != nil {
 		l.flags(f)
+		f.VisitAll(widenDuration)
 	}
 	if l.complete != nil {
 		cmd.ValidArgsFunction = completion(l.complete)

@@ -68,6 +68,9 @@ func (a *app) clusterUsage() *cobra.Command {
 			for _, id := range u.Missing {
 				a.note("the load of broker %d is missing: it does not respond, or runs Apache Kafka or an earlier release", id)
 			}
+			if u.OnlyUser != "" {
+				a.note("this is the load of %s; that of others, and sizes, need the permission DESCRIBE on the cluster", u.OnlyUser)
+			}
 			u.Users, u.Clients, u.Prefixes = filter.apply(u.Users), filter.apply(u.Clients), topRows(u.Prefixes, filter.top)
 			if a.format == "name" {
 				return lines(a, u.Users, func(r admin.ClientRates) (string, string) { return r.User, r.User })
@@ -90,7 +93,10 @@ func (a *app) askUsage(ctx context.Context, prefixes []string) (u admin.Usage, e
 	if err != nil {
 		return u, err
 	}
-	topics, err := a.ask(client).Topics(ctx, details)
+	topics := admin.TopicsWithoutSizes(details)
+	if u.OnlyUser == "" {
+		topics, err = a.ask(client).Topics(ctx, details)
+	}
 	u.Prefixes = admin.SumByPrefix(topics, prefixes)
 	return u, err
 }
@@ -118,11 +124,18 @@ func writeUsage(w io.Writer, u admin.Usage) {
 
 	cells = [][]string{{"PREFIX", "TOPICS", "PARTITIONS", "ON DISK", "REMOTE"}}
 	for _, p := range u.Prefixes {
-		cells = append(cells, []string{p.Prefix, number(p.Topics), number(p.Partitions), humanize.Bytes(p.Bytes), humanize.Bytes(p.RemoteBytes)})
+		onDisk, remote := humanize.Bytes(p.Bytes), humanize.Bytes(p.RemoteBytes)
+		if u.OnlyUser != "" {
+			onDisk, remote = "-", "-"
+		}
+		cells = append(cells, []string{p.Prefix, number(p.Topics), number(p.Partitions), onDisk, remote})
 	}
 	fmt.Fprintln(w)
 	writeTable(w, cells, right[1:])
 
+	if u.OnlyUser != "" {
+		return
+	}
 	fmt.Fprintln(w)
 	writeTable(w, [][]string{
 		{"FETCHED BY", "SAME RACK", "OTHER RACK", "UNKNOWN"},

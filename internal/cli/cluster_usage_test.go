@@ -24,5 +24,5 @@ func TestClusterUsage(t *testing.T) {
 	n.expect("", "cluster usage --sort fetched --top 1 -o name", cli.ExitDone, `\Aalice\n\z`)
 	n.expect("", "cluster usage --user ANONYMOUS -o json", cli.ExitDone, `"users": \[\]`)
 	n.expect("", "cluster usage --sort bytes", cli.ExitUsage, "choose load")
-	alice.expect("", "cluster usage", cli.ExitForbidden)
+	alice.expect("", "cluster usage -o name", cli.ExitDone, `\Aalice\nthis is the load of alice`)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/deadletters"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
@@ -149,6 +150,11 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 				incomplete = noGroup(name, nil)
 			}
 		}
+		for i, g := range details {
+			if g.DeadLetters != nil {
+				details[i].DeadLetters = deadletters.Count(ctx, client, a.timeout, g.Name, *g.DeadLetters)
+			}
+		}
 		if f.watch && a.Terminal {
 			_, _ = a.out.WriteString("\x1b[H\x1b[2J") // cursor home, erase; an error is met at the flush
 		}
@@ -172,6 +178,9 @@ func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	if len(g.MissingTopics) > 0 {
 		fmt.Fprintf(w, "missing topics: %s\n", strings.Join(g.MissingTopics, ", "))
 	}
+	if g.DeadLetters != nil {
+		writeDeadLetters(w, g.Name, g.DeadLetters)
+	}
 	switch {
 	case members && len(g.Members) > 0 && g.Members[0].Tasks != nil:
 		streamsMemberListing.table(w, g.Members, wide)
@@ -184,9 +193,25 @@ func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	}
 }
 
+func writeDeadLetters(w io.Writer, group string, d *admin.DeadLetters) {
+	if d.Count > 0 {
+		fmt.Fprintf(w, "%s (to replay: %s)\n", d, quote.Command("ottla group replay", "", group))
+	} else {
+		fmt.Fprintln(w, d)
+	}
+	switch {
+	case d.Problem != "" && d.Waiting > 0:
+		fmt.Fprintf(w, "dead letters cannot be written, and %s: %s\n", humanize.PluralOf(d.Waiting, "failed job waits", "failed jobs wait"), d.Problem)
+	case d.Problem != "":
+		fmt.Fprintf(w, "dead letters cannot be written: %s\n", d.Problem)
+	}
+}
+
 // headline returns in a few words how far behind a group is.
 func headline(g *admin.GroupDetail) string {
 	switch {
+	case g.ReplaysOf != "":
+		return "the progress of the replays of " + g.ReplaysOf
 	case g.Lag < 0:
 		return "lag unknown"
 	case g.LagSeconds == nil:

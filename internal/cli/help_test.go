@@ -99,3 +99,10 @@ Steps
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestHelpGroupsCommandsByTask(t *testing.T) {
+	_, help, _ := run(t, "", "--help")
+	if !regexp.MustCompile(`(?s)\[command\]\n\nRun a broker:\n  demo .*\n  serve .*\n\nWork with`).MatchString(help) || strings.Contains(help, "Additional Commands") {
+		t.Errorf("serve and demo are not first, or a command is in no task:\n%s", help)
+	}
+}

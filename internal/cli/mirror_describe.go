@@ -153,7 +153,7 @@ func (a *app) writeMirror(w io.Writer, m *MirrorDescribed) {
 		facts = append(facts, []string{"  sets", s.Key + "=" + s.Value})
 	}
 	if m.Throttle > 0 {
-		facts = append(facts, []string{"  throttle", humanize.Bytes(m.Throttle) + "/s"})
+		facts = append(facts, []string{"  throttle", humanize.ExactRate(m.Throttle)})
 	}
 	writeTable(w, facts, []bool{false, false})
 	if len(m.Partitions) > 0 {

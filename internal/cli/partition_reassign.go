@@ -104,7 +104,7 @@ func parseThrottle(rate string) (int64, error) {
 	if rate == "" {
 		return 0, nil
 	}
-	n, err := admin.ParseCount(rate)
+	n, err := admin.ParseRate(rate)
 	if err != nil {
 		return 0, usagef("--throttle %s: write bytes per second, such as 50M", rate)
 	}

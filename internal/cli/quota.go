@@ -3,8 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
+	"ottla/internal/protocol"
 )
 
 func (a *app) quotas() *cobra.Command {
@@ -25,33 +25,26 @@ var quotaListing = listing[admin.Quota]{
 		{title: "CLIENT ID", cell: func(q admin.Quota) string { return orDash(q.ClientID) }},
 		{title: "ADDRESS", cell: func(q admin.Quota) string { return orDash(q.Address) }},
 		{title: "LIMIT", cell: func(q admin.Quota) string { return q.Key }},
-		{title: "VALUE", right: true, cell: func(q admin.Quota) string { return limit(q) }},
+		{title: "VALUE", right: true, cell: admin.Quota.Limit},
 	},
 	name:  func(q admin.Quota) string { return cmp.Or(q.User, q.ClientID, q.Address) },
 	empty: "no quotas",
 }
 
-// limit returns the value of a quota with its unit.
-func limit(q admin.Quota) string {
-	switch {
-	case strings.HasSuffix(q.Key, "_byte_rate"):
-		return humanize.Bytes(q.Value) + "/s"
-	case q.Key == "request_percentage":
-		return strconv.FormatFloat(q.Value, 'g', -1, 64) + " %"
-	}
-	return strconv.FormatFloat(q.Value, 'g', -1, 64) + "/s"
-}
-
 func (a *app) quotaList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list", short: "List all quotas.", example: "ottla quota list", args: cobra.NoArgs, result: []admin.Quota{},
+		use: "list", short: "List all quotas, or your own if you may not describe the cluster's settings.", example: "ottla quota list", args: cobra.NoArgs, result: []admin.Quota{},
 		run: func(ctx context.Context, _ []string) error {
 			client, err := a.dial(ctx)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			rows, err := a.ask(client).Quotas(ctx)
+			rules, err := a.ask(client).Rules(ctx, protocol.DescribeRulesRequest{})
+			rows := admin.SortQuotas(rules.Quotas)
+			if errors.Is(err, admin.ErrNoRules) {
+				rows, err = a.ask(client).Quotas(ctx)
+			}
 			if err != nil {
 				return err
 			}
@@ -71,7 +64,7 @@ func (a *app) quotaSet() *cobra.Command {
 	var whose admin.Quota
 	return a.leaf(leaf{
 		use: "set KEY=VALUE…", short: "Set client quotas: producer_byte_rate, consumer_byte_rate, request_percentage, controller_mutation_rate; for an IP address, connection_creation_rate.",
-		example: "ottla quota set --user alice producer_byte_rate=10M\nottla quota set --client-id '*' consumer_byte_rate=50M\nottla quota set --ip 10.0.0.7 connection_creation_rate=5",
+		example: "ottla quota set --user alice producer_byte_rate=10MiB\nottla quota set --client-id '*' consumer_byte_rate=50MB\nottla quota set --ip 10.0.0.7 connection_creation_rate=5",
 		args:    cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
@@ -83,7 +76,10 @@ func (a *app) quotaSet() *cobra.Command {
 				key, text, ok := strings.Cut(pair, "=")
 				value, err := admin.ParseLimit(text)
 				if !ok || err != nil {
-					return usagef("%s: write KEY=NUMBER, such as producer_byte_rate=10M", pair)
+					return usagef("%s: write KEY=NUMBER, such as producer_byte_rate=10MiB", pair)
+				}
+				if strings.HasSuffix(key, "_byte_rate") && strings.ContainsAny(text[len(text)-1:], "kKMG") {
+					a.note("%[1]s is a power of 1000 in a quota, and of 1024 in a setting; %[1]sB means the same in both", text)
 				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: value})
 			}
@@ -144,6 +140,6 @@ func (a *app) alterQuota(ctx context.Context, whose admin.Quota, ops []kadm.Alte
 		if q.Value == 0 {
 			return name, fmt.Sprintf("%s has no %s any more", name, q.Key)
 		}
-		return name, fmt.Sprintf("%s has %s %s", name, q.Key, limit(q))
+		return name, fmt.Sprintf("%s has %s %s", name, q.Key, q.Limit())
 	})
 }

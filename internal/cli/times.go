@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/pflag"
+
+	"ottla/internal/base/humanize"
 	"ottla/internal/config"
 )
 
@@ -13,8 +16,8 @@ import (
 // moment without a time zone is in that of now. The result is never negative, since ListOffsets
 // gives negative times other meanings.
 func parseTime(text string, now time.Time) (int64, error) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02"} {
+		if t, err := time.ParseInLocation(layout, humanize.StandardTime(text), now.Location()); err == nil {
 			return max(t.UnixMilli(), 0), nil
 		}
 	}
@@ -61,4 +64,31 @@ func parseSpan(text string) (int64, error) {
 		ms += n
 	}
 	return ms, nil
+}
+
+// widenDuration has a flag of type duration also take what settings take and messages print, such
+// as 7d, 2.1 s and 15 minutes. It leaves other flags alone.
+func widenDuration(f *pflag.Flag) {
+	if f.Value.Type() != "duration" {
+		return
+	}
+	if f.Value = (wideDuration{f.Value}); f.DefValue == "0s" {
+		f.DefValue = "0" // which pflag leaves out of the help for any type
+	}
+}
+
+// A wideDuration wraps the value of a duration flag.
+type wideDuration struct{ pflag.Value }
+
+// Set implements [pflag.Value].
+func (d wideDuration) Set(text string) error {
+	err := d.Value.Set(text)
+	if err == nil || lacksUnit(text) {
+		return err
+	}
+	ms, err := config.ParseMilliseconds(text)
+	if err != nil {
+		return err
+	}
+	return d.Value.Set(strconv.FormatInt(ms, 10) + "ms")
 }

@@ -3,8 +3,11 @@ package config
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/humanize"
 )
 
 // FromHuman converts a size or a time as people write it ("512MiB", "7d", "1h30m", "unlimited") to
@@ -37,11 +40,26 @@ func (k *Key) FromHuman(text string) (string, error) {
 	return strconv.FormatInt(ms/per, 10), nil
 }
 
+// ForPeople returns a time or a size with a unit, if that is shorter, and [Key.FromHuman] reads it
+// back. Other values stay unchanged.
+func (k *Key) ForPeople(text string) string {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1000 {
+		return text
+	}
+	for _, short := range []string{humanize.ExactMillis(n), strings.ReplaceAll(humanize.ExactBytes(n), " ", "")} {
+		if back, err := k.FromHuman(short); err == nil && back == text && len(short) < len(text) {
+			return short
+		}
+	}
+	return text
+}
+
 var sizeUnits = []struct {
 	suffix string
 	bytes  float64
 }{
-	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40},
+	{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"PiB", 1 << 50},
 	{"KB", 1e3}, {"kB", 1e3}, {"MB", 1e6}, {"GB", 1e9}, {"TB", 1e12},
 	{"Ki", 1 << 10}, {"Mi", 1 << 20}, {"Gi", 1 << 30}, {"Ti", 1 << 40},
 	{"K", 1 << 10}, {"k", 1 << 10}, {"M", 1 << 20}, {"G", 1 << 30}, {"T", 1 << 40}, {"B", 1},
@@ -69,7 +87,15 @@ var timeUnits = []struct {
 	ms     float64
 }{{"ms", 1}, {"s", 1e3}, {"m", 6e4}, {"h", 36e5}, {"d", 864e5}, {"w", 7 * 864e5}}
 
-// ParseMilliseconds parses a time such as 7d, 1h30m, 250ms or a plain number, and
+// thousands matches a number with separators before a word, as in "2,100 milliseconds".
+var thousands = regexp.MustCompile(`^(\d{1,3})(?:,(\d{3}))?,(\d{3} )`)
+
+// timeWords shortens the units that sentences and the console spell out. A longer word precedes its
+// prefix.
+var timeWords = strings.NewReplacer("milliseconds", "ms", "millisecond", "ms", "seconds", "s", "second", "s", "minutes", "m", "minute", "m", "min", "m",
+	"hours", "h", "hour", "h", "days", "d", "day", "d", "weeks", "w", "week", "w", "\u00a0", " ")
+
+// ParseMilliseconds parses a time such as 7d, 1h30m, 2.1 s, 15 minutes or a plain number, and
 // returns milliseconds.
 func ParseMilliseconds(text string) (int64, error) {
 	bad := fmt.Errorf("%q is not a duration (write 250ms, 90s, 1h30m, 7d)", text)
@@ -77,7 +103,7 @@ func ParseMilliseconds(text string) (int64, error) {
 		return n, nil
 	}
 	total := 0.0
-	for rest := text; rest != ""; {
+	for rest := timeWords.Replace(thousands.ReplaceAllString(text, "$1$2$3")); rest != ""; {
 		end := strings.IndexFunc(rest, func(r rune) bool { return (r < '0' || r > '9') && r != '.' })
 		if end <= 0 {
 			return 0, bad
@@ -93,7 +119,7 @@ func ParseMilliseconds(text string) (int64, error) {
 		}
 		unit := 0.0
 		for _, u := range timeUnits {
-			if rest[:end] == u.suffix {
+			if strings.TrimSpace(rest[:end]) == u.suffix {
 				unit = u.ms
 			}
 		}

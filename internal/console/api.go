@@ -21,6 +21,7 @@ func api(node Node, cluster *pages.Source, running *streams, clusterName string)
 		"topics/{name}/schemas":       answerFor(a, (*pages.Pages).TopicSubjects),
 		"topics/{name}/audit":         answerFor(a, (*pages.Pages).TopicAudit),
 		"audit":                       auditPage(a),
+		"topics/{name}/sample":        answerFor(a, (*pages.Pages).Sample),
 		"schemas":                     subjects(a),
 		"schemas/subject":             subject(a),
 		"transactions":                answer(a, (*pages.Pages).Transactions),
@@ -37,7 +38,8 @@ func api(node Node, cluster *pages.Source, running *streams, clusterName string)
 		"brokers":                     answer(a, (*pages.Pages).Brokers),
 		"balance":                     answer(a, (*pages.Pages).Balance),
 		"disks":                       answer(a, (*pages.Pages).Disks),
-		"usage":                       answer(a, (*pages.Pages).Usage),
+		"usage":                       answerToUser(a, (*pages.Pages).Usage),
+		"policies":                    answerToUser(a, (*pages.Pages).Policies),
 		"configs":                     answer(a, (*pages.Pages).Settings),
 		"access":                      answer(a, (*pages.Pages).Access),
 		"visitor": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -71,6 +73,13 @@ func (a *asked) unready() error {
 // answer answers with what a page shows.
 func answer[T any](a *asked, page func(*pages.Pages, context.Context) (T, error)) http.Handler {
 	return answerFor(a, func(p *pages.Pages, ctx context.Context, _ string) (T, error) { return page(p, ctx) })
+}
+
+// answerToUser answers with what a page shows to the user who has sent the request.
+func answerToUser[T any](a *asked, page func(p *pages.Pages, ctx context.Context, user string) (T, error)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer(a, func(p *pages.Pages, ctx context.Context) (T, error) { return page(p, ctx, visitOf(r).user) }).ServeHTTP(w, r)
+	})
 }
 
 // answerFor answers with what a page shows about the thing that the path names.

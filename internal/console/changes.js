@@ -47,18 +47,19 @@ const { changing, change } = (() => {
       };
     },
     produce: ({ name }) => {
-      const subjects = get(`${topicPath(name)}/schemas`) || [];
+      const subjects = get(`${topicPath(name)}/schemas`) || [], ofValues = subjects.find(x => x.subject.endsWith('-value')), value = area('value', 'Value');
+      value.querySelector('textarea').textContent = ofValues && get(`${topicPath(name)}/sample`)?.value || '';
       const schemaField = part => line(`${part}_schema`, `Schema that encodes the ${part} from JSON`,
         { placeholder: 'none, or subject, or subject@version', value: subjects.find(x => x.subject.endsWith(`-${part}`))?.subject });
       return {
         title: `Write a record to ${name}`, path: `${topicPath(name)}/records`, act: 'Write it',
         fields: [line('key', 'Key', { placeholder: 'none' }), choice('kind', 'Kind', [['value', 'with a value'], ['tombstone', 'tombstone: deletes the key']], 'value'),
-          onlyFor('value', area('value', 'Value'), true), area('headers', 'Headers, one on each line', { rows: 2, placeholder: 'name=value' }), whole('partition', 'Partition', { placeholder: 'chosen by the key' }),
+          onlyFor('value', value, true), area('headers', 'Headers, one on each line', { rows: 2, placeholder: 'name=value' }), whole('partition', 'Partition', { placeholder: 'chosen by the key' }),
           h('details', { open: subjects.length > 0 }, h('summary', 'Schemas'), schemaField('key'), onlyFor('value', schemaField('value'), true),
-            onlyFor('value', line('message', 'Protobuf message of the value', { placeholder: 'the first' }), true),
+            (!ofValues || ofValues.type === 'PROTOBUF') && onlyFor('value', line('message', 'Protobuf message of the value', { placeholder: 'the first' }), true),
             choice('json', 'Form of the JSON', [['', 'either, unless that is ambiguous'], ['plain', 'plain, as records are shown'], ['standard', 'standard, as Avro and Protobuf specify it']], ''))],
         body: f => ({ key: f.key || null, value: f.kind === 'tombstone' ? null : f.value, headers: f.headers.split('\n').filter(l => l.trim()).map(header), partition: digits(f.partition),
-          key_schema: schemaChoice(f.key_schema, f.json), value_schema: schemaChoice(f.value_schema, f.json, f.message.trim()) }),
+          key_schema: schemaChoice(f.key_schema, f.json), value_schema: schemaChoice(f.value_schema, f.json, f.message?.trim()) }),
       };
     },
     reassign: ({ name }) => ({
@@ -104,7 +105,7 @@ const { changing, change } = (() => {
       title: 'Set a quota', path: '/quotas', act: 'Set it',
       fields: [line('user', 'User', { required: true, value: name, placeholder: '* for the default of all users' }),
         choice('key', 'Quota', [['producer_byte_rate', 'bytes written a second'], ['consumer_byte_rate', 'bytes read a second'], ['request_percentage', '% of a thread’s time'], ['controller_mutation_rate', 'partitions created and deleted a second']], 'producer_byte_rate'),
-        line('value', 'Limit', { placeholder: 'such as 10M; empty for no limit' })],
+        line('value', 'Limit', { placeholder: 'such as 10MiB; empty for no limit' })],
       body: f => ({ user: f.user.trim(), key: f.key, value: f.value.trim() }),
     }),
     pause: () => ({ title: 'Pause balancing', path: '/balance', act: 'Pause it', body: () => ({ paused: true }) }),
@@ -117,9 +118,13 @@ const { changing, change } = (() => {
   const part = name => $('change').querySelector(`[data-part=${name}]`);
   const close = () => h('button', { type: 'button', 'data-do': 'closeChange' }, 'Close');
 
+  async function askSchemas(topic) {
+    await ask(`${topic}/schemas`);
+    if (get(`${topic}/schemas`)?.some(x => x.subject.endsWith('-value'))) await ask(`${topic}/sample`);
+  }
   async function open(el) {
     const dialog = $('change'), { change: kind, ...about } = el.dataset;
-    await Promise.all([ask('/changes'), kind === 'produce' && ask(`${topicPath(about.name)}/schemas`), (kind === 'reassign' || kind === 'alter' && !about.name) && ask('/brokers')]);
+    await Promise.all([ask('/changes'), kind === 'produce' && askSchemas(topicPath(about.name)), (kind === 'reassign' || kind === 'alter' && !about.name) && ask('/brokers')]);
     form = forms[kind](about); body = null;
     const refusal = facts.get('/changes')?.error;
     dialog.replaceChildren(h('div', h('h2', { id: 'change-title' }, form.title),

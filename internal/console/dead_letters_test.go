@@ -12,6 +12,7 @@ import (
 
 	cluster "ottla/internal/admin"
 	"ottla/internal/admin/deadletters"
+	"ottla/internal/console/pages"
 )
 
 // TestReplayDeadLetters: the node replays only for a visitor who has each right that the command
@@ -21,7 +22,7 @@ func TestReplayDeadLetters(t *testing.T) {
 	s := startSecured(t)
 	const path = "/api/v1/groups/workers/replay"
 	refused(t, s.admin+path, `{}`, http.StatusBadRequest, "has no dead-letter topic")
-	_, err := kadm.NewClient(s.client).CreateTopic(t.Context(), 1, 1, nil, "dlq.workers")
+	_, err := kadm.NewClient(s.client).CreateTopic(t.Context(), 1, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, "dlq.workers")
 	check(t, err)
 	_, err = s.client.Request(t.Context(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
@@ -32,6 +33,16 @@ func TestReplayDeadLetters(t *testing.T) {
 	check(t, s.client.ProduceSync(t.Context(), &kgo.Record{Topic: "dlq.workers", Value: []byte("job"), Headers: []kgo.RecordHeader{
 		{Key: "__dlq.errors.group", Value: []byte("workers")}, {Key: "__dlq.errors.topic", Value: []byte("orders")},
 	}}).FirstErr())
+
+	await(t, s.admin+"/api/v1/groups", func(page pages.Groups) bool { return len(page.Groups) == 3 })
+	if page := ask[pages.GroupDetail](t, s.admin+"/api/v1/groups/workers"); !strings.HasSuffix(page.Answer.Text, "It has 1 dead letter in dlq.workers.") || page.Answer.Severity == "" {
+		t.Errorf("the group's page says %+v", page.Answer)
+	}
+	revoke := s.grant("ALLOW DESCRIBE GROUP workers")
+	if _, body := get(t, s.vera+"/api/v1/groups/workers"); strings.Contains(body, "dlq.") {
+		t.Errorf("vera sees a topic that she may not describe: %s", body)
+	}
+	revoke()
 
 	rights := []string{"ALLOW DESCRIBE GROUP workers", "ALLOW DESCRIBE_CONFIGS GROUP workers", "ALLOW READ GROUP workers.replay", "ALLOW READ TOPIC dlq.workers", "ALLOW WRITE TOPIC orders"}
 	for i, missing := range rights {

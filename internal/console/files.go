@@ -22,6 +22,8 @@ var (
 	transactionsJS []byte
 	//go:embed usage.js
 	usageJS []byte
+	//go:embed policies.js
+	policiesJS []byte
 	//go:embed schemas.js
 	schemasJS []byte
 	//go:embed mirrors.js
@@ -49,6 +51,7 @@ func files() map[string]http.Handler {
 		"/access.js":       file("text/javascript; charset=utf-8", accessJS),
 		"/transactions.js": file("text/javascript; charset=utf-8", transactionsJS),
 		"/usage.js":        file("text/javascript; charset=utf-8", usageJS),
+		"/policies.js":     file("text/javascript; charset=utf-8", policiesJS),
 		"/schemas.js":      file("text/javascript; charset=utf-8", schemasJS),
 		"/mirrors.js":      file("text/javascript; charset=utf-8", mirrorsJS),
 		"/tables.js":       file("text/javascript; charset=utf-8", tablesJS),
@@ -58,7 +61,7 @@ func files() map[string]http.Handler {
 		"/changes.css":     file("text/css; charset=utf-8", changesCSS),
 		"/icon.svg":        file("image/svg+xml", iconSVG),
 	}
-	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/settings", "/access", "/audit", "/bench"} {
+	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/policies", "/settings", "/access", "/audit", "/bench"} {
 		out[address] = file("text/html; charset=utf-8", indexHTML)
 	}
 	return out

@@ -131,7 +131,7 @@ func TestViewer(t *testing.T) {
 	if _, body := get(t, s.vera+"/api/v1/topics/orders"); strings.Contains(body, "86400123") || !strings.Contains(body, `"operations":["READ"]`) {
 		t.Errorf("the topic, without DESCRIBE_CONFIGS: %s", body)
 	}
-	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/usage", "/api/v1/configs", "/api/v1/access", "/api/v1/bench"} {
+	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/configs", "/api/v1/access", "/api/v1/bench"} {
 		if resp, body := get(t, s.vera+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "on the cluster") {
 			t.Errorf("%s: status %d: %.500s", path, resp.StatusCode, body)
 		}

@@ -21,6 +21,7 @@ import (
 
 	cluster "ottla/internal/admin"
 	"ottla/internal/admin/schemas"
+	"ottla/internal/console/pages"
 	"ottla/test/authority"
 	"ottla/test/testenv"
 )
@@ -53,6 +54,10 @@ func TestWriteBySchema(t *testing.T) {
 	s.register("orders-value", avroRecord("Order", "buyer", "note"))
 	s.register("salaries-value", avroRecord("Salary", "amount"))
 	url := s.vera + "/api/v1/topics/orders/records"
+	if sample := ask[pages.Sample](t, s.vera+"/api/v1/topics/orders/sample"); sample.Value != `{"buyer":"","note":""}` {
+		t.Errorf("the sample is %s", sample.Value)
+	}
+	refusedQuery(t, s.vera+"/api/v1/topics/salaries/sample", http.StatusForbidden, "DESCRIBE")
 
 	c, written := made[cluster.Record](t, url, `{"value":"{\"buyer\":\"Ada\"}","value_schema":{"subject":"orders-value","version":1}}`)
 	if got := cluster.BytesOf(written.Value, written.ValueBytes); !bytes.Equal(got, framed(first.ID, "Ada")) || written.Offset != 1 || !strings.Contains(c.Command, "orders-value@1") {

@@ -3,7 +3,7 @@
 
 window.usageView = () => ({ title: 'Usage', path: '/usage', draw: usagePage, cli: 'ottla cluster usage' });
 
-function usagePage({ answer: said, users, clients, prefixes, consumers, followers }) {
+function usagePage({ answer: said, users, clients, prefixes, consumers, followers, only_user: own }) {
   const wanted = word('usage').trim(), limit = 25;
   const text = (heading, key) => [heading, r => h('bdi', { style: { 'overflow-wrap': 'anywhere' } }, r[key] || '–'), { sort: r => r[key] }];
   const figure = (heading, key, show, less) => [heading, r => r[key] ? show(r[key]) : h('span.quiet', '–'), { num: true, less, sort: r => r[key] }];
@@ -26,9 +26,10 @@ function usagePage({ answer: said, users, clients, prefixes, consumers, follower
       text('Prefix', 'prefix'), figure('Topics', 'topics', count), figure('Partitions', 'partitions', count),
       figure('On disk', 'bytes', bytes), figure('In tiered storage', 'remote_bytes', bytes),
     ], prefixes, r => [r.prefix]),
-    h('section', h('h2', 'Read, by rack'), table('usageRacks', 'Read, by rack', [
+    !own && h('section', h('h2', 'Read, by rack'), table('usageRacks', 'Read, by rack', [
       text('Readers', 'name'), figure('Same rack', 'same_rack', speed), figure('Other rack', 'other_rack', speed), figure('Rack unknown', 'unknown_rack', speed),
     ], [{ name: 'Consumers', ...consumers }, { name: 'Followers', ...followers }], { className: 'list.stack' })),
-    h('p.note', 'To limit a user, set a quota under ', link('/access', 'Access'), '. A consumer’s rack is its client.rack.'),
+    own ? h('p.note', 'This is your own load. ', link('/policies', 'Policies'), ' has your quotas.')
+      : h('p.note', 'To limit a user, set a quota under ', link('/access', 'Access'), '. A consumer’s rack is its client.rack.'),
   ];
 }

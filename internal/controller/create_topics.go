@@ -121,7 +121,7 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 	}
 	if records.IsClusterTopic(req.Topic) {
 		create()
-	} else if err := t.admit(metadata.TopicResource(req.Topic).Object(), false, create); err != nil {
+	} else if err := t.admitFor(t.topicOwner(req.Topic, settings), metadata.TopicResource(req.Topic).Object(), false, create); err != nil {
 		return err
 	}
 	t.policies().countPartitions(req.Topic, len(partitions))

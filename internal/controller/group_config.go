@@ -7,6 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/auth"
+	"ottla/internal/auth/acl"
+	"ottla/internal/capacity"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -16,7 +19,10 @@ import (
 // only if all nodes know those: another broker would ignore the key, and another controller would
 // refuse each later change of the group.
 func (t *turn) checkGroupConfig(c *config.Config, group string, next map[string]string) error {
-	if err := c.ValidateGroup(next); err != nil || t.image().Supports(protocol.OttlaVersion2) {
+	if err := c.ValidateGroup(next); err != nil {
+		return err
+	}
+	if err := t.checkDeadLetterName(c, group, next); err != nil || t.image().Supports(protocol.OttlaVersion2) {
 		return err
 	}
 	old := t.image().Config(metadata.Resource{Type: metadata.GroupConfig, Name: group})
@@ -27,4 +33,36 @@ func (t *turn) checkGroupConfig(c *config.Config, group string, next map[string]
 		}
 	}
 	return nil
+}
+
+// checkDeadLetterName refuses a new name to which no broker would write, since the letters would
+// wait and stop the queue. The topic may be created later. A stored name stays, so that the group's
+// other settings can still change.
+func (t *turn) checkDeadLetterName(c *config.Config, group string, next map[string]string) error {
+	name := strings.TrimSpace(next[metadata.DeadLetterTopicKey])
+	if name == "" || name == t.image().DeadLetterTopic(group) {
+		return nil
+	}
+	if err := metadata.CheckDeadLetterName(name, c.String(metadata.DeadLetterPrefixKey)); err != nil {
+		return refuse(kerr.InvalidConfig, "No dead letter could be written: %v. Choose another name, or change the prefix with `ottla config set cluster`.", err)
+	}
+	return nil
+}
+
+// topicOwner returns the principal that is charged for a new topic with these settings. Brokers
+// create a missing dead-letter topic as themselves, but for the group that names it. A broker is a
+// super user or anonymous. Other requesters cannot pass a topic off as another's.
+func (t *turn) topicOwner(name string, settings map[string]string) string {
+	img := t.image()
+	if settings[metadata.DeadLetterEnableKey] == "true" && (t.asker == auth.Anonymous || acl.NewRules(t.config.String("super.users"), false).IsSuper(t.asker)) {
+		for group, topic := range img.DeadLetterTopics() {
+			if topic != name {
+				continue
+			}
+			if owner := img.Owner(metadata.Resource{Type: metadata.GroupConfig, Name: group}.Object()); owner != capacity.Unowned {
+				return owner
+			}
+		}
+	}
+	return t.newOwner(metadata.TopicResource(name).Object())
 }

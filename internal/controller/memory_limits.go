@@ -44,9 +44,14 @@ func (m *nodeMemory) noteBroker(id int32, limits protocol.MemoryLimits) {
 // if they exceed its owner's share. change must have no other effect. A new object becomes the
 // requester's. minor exempts the change of one that exists.
 func (t *turn) admit(o metadata.Object, minor bool, change func()) error {
+	return t.admitFor(t.newOwner(o), o, minor, change)
+}
+
+// admitFor is like admit, but a new object becomes that of newOwner.
+func (t *turn) admitFor(newOwner string, o metadata.Object, minor bool, change func()) error {
 	claim := capacity.Claim{Principal: t.image().Owner(o), Existing: t.image().Has(o)}
 	if !claim.Existing {
-		claim.Principal = t.newOwner(o)
+		claim.Principal = newOwner
 	}
 	changeAndOwn := func() {
 		change()

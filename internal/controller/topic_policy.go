@@ -79,20 +79,10 @@ func (p *policyCheck) exceededTotals(rules policy.Rules, more int) (found []poli
 
 // total returns the partitions of the topics with a prefix, without the cluster's own.
 func (p *policyCheck) total(prefix string) int {
-	total, known := p.totals[prefix]
-	if known {
-		return total
+	if _, known := p.totals[prefix]; !known {
+		p.totals[prefix] = policy.Total(p.turn.image(), prefix)
 	}
-	for topic := range p.turn.image().TopicsFrom(prefix) {
-		if !strings.HasPrefix(topic.Name, prefix) {
-			break
-		}
-		if !records.IsClusterTopic(topic.Name) {
-			total += topic.PartitionCount()
-		}
-	}
-	p.totals[prefix] = total
-	return total
+	return p.totals[prefix]
 }
 
 // countPartitions adds the partitions that the turn has created to the totals.

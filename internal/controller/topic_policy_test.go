@@ -130,9 +130,9 @@ func TestPolicyOfReassignments(t *testing.T) {
 func TestPolicyOfSettings(t *testing.T) {
 	a := newAdmission(t)
 	a.accepts("create old | retention.ms=5000", "alter-config broker | @retention.ms=..1s @cleanup.policy=delete")
-	a.refuses("create t", "retention.ms would be 604800000 by default")
+	a.refuses("create t", "retention.ms would be 7d by default")
 	a.accepts("create t | retention.ms=1000", "alter-config topic old | segment.ms=9", "alter-config topic old | retention.ms=4000")
-	a.refuses("alter-config topic old | retention.ms=4001", "at most 1000")
+	a.refuses("alter-config topic old | retention.ms=4001", "at most 1s")
 	a.refuses("alter-config topic t | retention.ms=-1", "would be unlimited")
 	a.refuses("alter-config topic t | -retention.ms", "by default")
 	a.refuses("replace-config topic t | segment.ms=9", "by default")
@@ -144,7 +144,7 @@ func TestPolicyOfSettings(t *testing.T) {
 	a.refuses("alter-config broker | -log.retention.ms", "'heir'")
 	a.refuses("alter-config broker 2 | log.retention.ms=2000", "'heir'")
 	a.accepts("alter-config broker | log.retention.ms=2000 @retention.ms=..2s", "delete heir", "alter-config broker 2 | log.retention.ms=3000")
-	a.refuses("create heir", "3000 by default")
+	a.refuses("create heir", "3s by default")
 }
 
 func TestPolicyRulesAreValidated(t *testing.T) {

@@ -36,6 +36,7 @@ var tableName = regexp.MustCompile(`^[a-z0-9_]{1,200}$`)
 // writeTable carries out one operation on a table. The broker has authorized it.
 func (t *turn) writeTable(req *protocol.WriteTableRequest) answer {
 	resp, dry := &protocol.WriteTableResponse{Offset: -1}, t.dryIf(true)
+	dry.asker = tableRequester(req)
 	table, err := dry.changeTable(req)
 	if code, message := codeOf(err); code != 0 {
 		resp.ErrorCode, resp.ErrorMessage = code, *message
@@ -108,7 +109,7 @@ func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	if img.Supports(protocol.OttlaVersion3) {
 		table.Level = protocol.OttlaVersion3
 	}
-	return t.setTable(table)
+	return t.admitTable(table)
 }
 
 func checkTableSpec(s protocol.TableSpec) error {

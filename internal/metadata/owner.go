@@ -31,11 +31,13 @@ const (
 	credentialClass
 	quotaClass
 	tokenClass
+	tableClass
 )
 
 // classNames are part of the metadata log's format. A token needs none: it names its requester.
 var classNames = map[objectClass]string{
 	topicClass: "topic", groupConfigClass: "group", clientMetricsClass: "client-metrics", aclClass: "acl", credentialClass: "scram", quotaClass: "quota",
+	tableClass: "table",
 }
 
 // Object returns the object that a resource's settings belong to.
@@ -61,6 +63,9 @@ func (e QuotaEntity) Object() Object { return Object{quotaClass, e.key()} }
 
 // ACLObject returns the object of the ACL with an id.
 func ACLObject(id uuid.UUID) Object { return Object{aclClass, id.String()} }
+
+// TableObject returns the object of the table with a name.
+func TableObject(name string) Object { return Object{tableClass, name} }
 
 func compareObjects(a, b Object) int {
 	return cmp.Or(cmp.Compare(a.class, b.class), strings.Compare(a.name, b.name))

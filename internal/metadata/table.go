@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"ottla/internal/base/persistent"
+	"ottla/internal/capacity"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
@@ -33,6 +34,15 @@ func (img *Image) TableTopic(t *protocol.Table) *Topic {
 		return topic
 	}
 	return nil
+}
+
+// TableOwner returns the principal that has created a table. For a table of release 0.11.0, which
+// did not store that, it returns the owner of the topic. The result may be [capacity.Unowned].
+func (img *Image) TableOwner(t *protocol.Table) string {
+	if owner := img.Owner(TableObject(t.Spec.Name)); owner != capacity.Unowned || img.TableTopic(t) == nil {
+		return owner
+	}
+	return img.Owner(TopicResource(t.Spec.Topic).Object())
 }
 
 // TableWriter returns the broker that writes a table, or -1 if none can. It uses rendezvous
@@ -73,7 +83,9 @@ func (d *Delta) setTable(name string, value *string) error {
 	t, err := decodeJSON[protocol.Table](value)
 	if d.others = true; t == nil {
 		d.next.tables = d.next.tables.Delete(name)
+		d.disown(TableObject(name))
 	} else {
+		mark(&d.objects, TableObject(name))
 		d.next.tables = d.next.tables.Set(name, t)
 	}
 	return err

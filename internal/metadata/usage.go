@@ -23,6 +23,7 @@ const (
 	quotaBytes      = 560
 	tokenBytes      = 224
 	renewerBytes    = 24
+	tableBytes      = 1024 // with its names and locations, whose lengths change with each commit
 )
 
 // ReplicaBytes estimates the memory of a replica and its log on a broker, in bytes.
@@ -106,6 +107,10 @@ func (img *Image) footprint(o Object) (capacity.Kind, int) {
 		return capacity.Topics, img.resourceBytes(Resource{GroupConfig, o.name})
 	case clientMetricsClass:
 		return capacity.Topics, img.resourceBytes(Resource{ClientMetricsConfig, o.name})
+	case tableClass:
+		if img.Table(o.name) != nil {
+			return capacity.Topics, tableBytes
+		}
 	case aclClass:
 		id, err := uuid.Parse(o.name)
 		if a, ok := img.acls.Get(id); ok && err == nil {

@@ -62,6 +62,36 @@ func (rules Rules) RelaxedBy(next Rule) bool {
 	})
 }
 
+// Concerning returns the rules that a user may see without a permission on the cluster: those for
+// all topics, and those for a prefix that the user may describe, or that one of topics has which
+// the user may describe.
+func (rules Rules) Concerning(topics []string, mayDescribe func(topic string) bool) (visible Rules) {
+	sees := map[string]bool{"": true}
+	for _, r := range rules {
+		if _, known := sees[r.Prefix]; !known {
+			sees[r.Prefix] = mayDescribe(r.Prefix) || slices.ContainsFunc(topics, func(t string) bool { return strings.HasPrefix(t, r.Prefix) && mayDescribe(t) })
+		}
+		if sees[r.Prefix] {
+			visible = append(visible, r)
+		}
+	}
+	return visible
+}
+
+// Unenforced returns where the rules allow more than a required rule for all topics does: the
+// prefixes of looser rules, and "" also if there is no rule for all topics.
+func (rules Rules) Unenforced(required Rule) (prefixes []string) {
+	if !slices.ContainsFunc(rules, func(r Rule) bool { return r.Prefix == "" && r.Property == required.Property }) {
+		return []string{""}
+	}
+	for _, r := range rules {
+		if r.Property == required.Property && !required.covers(r) {
+			prefixes = append(prefixes, r.Prefix)
+		}
+	}
+	return prefixes
+}
+
 // A Violation is a value that a rule does not allow.
 type Violation struct {
 	Rule      Rule
@@ -69,16 +99,21 @@ type Violation struct {
 	Inherited bool // the value is a default, and not set on the topic
 }
 
-// String returns a clause with the value and the rule.
-func (v Violation) String() string {
-	value := cmp.Or(v.Value, "empty")
+// String returns a clause with the rule, and the value that a change would bring.
+func (v Violation) String() string { return v.clause("would be") }
+
+// Current is like String for the value that a topic has.
+func (v Violation) Current() string { return v.clause("is") }
+
+func (v Violation) clause(verb string) string {
+	value := cmp.Or(v.Rule.key.ForPeople(v.Value), "empty")
 	if strings.HasPrefix(value, "-") && slices.Contains(unlimitedIfNegative, v.Rule.Property) {
 		value = "unlimited"
 	}
 	if v.Inherited {
 		value += " by default"
 	}
-	return fmt.Sprintf("%s would be %s, but the rule for %s allows %s", v.Rule.Property, value, Scope(v.Rule.Prefix), v.Rule.inWords())
+	return fmt.Sprintf("%s %s %s, but the rule for %s allows %s", v.Rule.Property, verb, value, Scope(v.Rule.Prefix), v.Rule.inWords())
 }
 
 // CheckCount returns the violations that a count introduces or worsens. before has the counts that

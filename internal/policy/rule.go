@@ -222,9 +222,9 @@ func (r Rule) covers(other Rule) bool {
 
 // inWords returns r.Allowed for a reader who does not know the syntax.
 func (r Rule) inWords() string {
-	switch low, high, isRange := strings.Cut(r.Allowed, rangeMark); {
+	switch low, high, isRange := strings.Cut(r.ForPeople(), rangeMark); {
 	case !isRange:
-		return "only " + strings.ReplaceAll(r.Allowed, ",", " or ")
+		return "only " + strings.ReplaceAll(low, ",", " or ")
 	case low == "":
 		return "at most " + high
 	case high == "":
@@ -234,12 +234,12 @@ func (r Rule) inWords() string {
 	}
 }
 
-// FormatAllowed returns r.Allowed with each number as format returns it, such as with a unit.
-func (r Rule) FormatAllowed(format func(number string) string) string {
+// ForPeople returns r.Allowed with units for times and sizes. [Parse] reads that back.
+func (r Rule) ForPeople() string {
 	bounds := strings.Split(r.Allowed, rangeMark)
 	for i, bound := range bounds {
 		if bound != "" && r.isNumeric() {
-			bounds[i] = format(bound)
+			bounds[i] = r.key.ForPeople(bound)
 		}
 	}
 	return strings.Join(bounds, rangeMark)

@@ -19,3 +19,12 @@ func IsReplayForOther(value, topic, group string) bool {
 	forTopic, forGroup, ok := strings.Cut(value, ":")
 	return ok && forTopic == topic && forGroup != group
 }
+
+const replaySuffix = ".replay"
+
+// ReplayGroup returns the consumer group that has the progress of a share group's replays. An ACL
+// on a prefix of the share group's name covers it.
+func ReplayGroup(group string) string { return group + replaySuffix }
+
+// ReplayedGroup is the inverse of [ReplayGroup]. An application's group may have such a name too.
+func ReplayedGroup(name string) (group string, ok bool) { return strings.CutSuffix(name, replaySuffix) }

@@ -33,6 +33,17 @@ type DescribeQueuesResponse struct {
 	own
 	ErrorCode  int16
 	Partitions []DescribeQueuesResponsePartition
+	// DeadLetters is zero unless the group has a dead-letter topic that the client may know of.
+	DeadLetters DescribedDeadLetters `own:"added"`
+	// ReplaysOf is the share group with a dead-letter topic whose [ReplayGroup] this is, if any.
+	ReplaysOf string `own:"added"`
+}
+
+// DescribedDeadLetters say where the dead letters of a share group go.
+type DescribedDeadLetters struct {
+	Topic     string
+	Problem   string // why this broker cannot write them, as a clause; empty if it knows no reason
+	Countable bool   // the client may read the topic, and the progress of the replays
 }
 
 // A DescribeQueuesResponsePartition counts the records of a partition that are not finished.

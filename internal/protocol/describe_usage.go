@@ -14,6 +14,9 @@ type DescribeUsageResponse struct {
 	Followers UsageEntry   // only fetched bytes
 	Users     []UsageEntry // the heaviest, without ClientID
 	Clients   []UsageEntry // the heaviest
+	// OnlyUser is the sender's user if that may not describe the cluster. All other fields then
+	// have only its load.
+	OnlyUser string `own:"added"`
 }
 
 // A UsageEntry is the load of a client, or a sum.

@@ -45,6 +45,7 @@ const (
 	ReportAuditKey
 	DescribeAuditKey
 	EndSessionKey
+	DescribeRulesKey
 	endOfOwnKeys
 )
 
@@ -65,6 +66,7 @@ var ownAPIs = map[int16]ownAPI{
 	DescribeUsageKey:      ownRequest[DescribeUsageRequest](),
 	DescribePrincipalsKey: ownRequest[DescribePrincipalsRequest](),
 	CheckNodeKey:          ownRequest[CheckNodeRequest](),
+	DescribeRulesKey:      ownRequest[DescribeRulesRequest](),
 
 	FetchSchemasKey:       ownRequest[FetchSchemasRequest](),
 	AlterSchemasKey:       ownRequest[AlterSchemasRequest](),

@@ -296,6 +296,8 @@ type WriteTableRequest struct {
 	OldPointer   string // for SwapPointer
 	Remedy       TableRemedy
 	ValidateOnly bool
+	// Owner is the principal for whom the broker sends CreateTable, as in "User:alice".
+	Owner string `own:"added"`
 }
 
 // A WriteTableResponse is like an [AlterTableResponse]. INVALID_UPDATE_VERSION means that the

@@ -141,6 +141,8 @@ type Standing struct {
 	// It is negative if there is none.
 	Oldest time.Duration
 	HoldUp HoldUp // as of a few seconds ago
+	// LettersErr is why the last attempt to write the dead letters that wait has failed, or nil.
+	LettersErr error
 }
 
 // Standings returns the share-partitions that are in use here, in no order.
@@ -148,7 +150,10 @@ func (s *Set) Standings() (all []Standing) {
 	for _, p := range s.loaded() {
 		p.mu.Lock()
 		if m := p.mu.state; m != nil {
-			now, st := p.timeLocked(time.Now()), Standing{p.key, p.log.Topic(), m.Counts(), -time.Millisecond, p.mu.holdUp}
+			now, st := p.timeLocked(time.Now()), Standing{p.key, p.log.Topic(), m.Counts(), -time.Millisecond, p.mu.holdUp, nil}
+			if st.Archiving > 0 {
+				st.LettersErr = p.letters.Err()
+			}
 			if since := m.Oldest(); since != state.Never {
 				st.Oldest = max(0, time.Duration(now-since)*time.Millisecond)
 			}

@@ -22,7 +22,7 @@ var mayImport = map[string]string{
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
-	"admin/schemas":     "admin protocol schema schema/formats schema/registry/state schema/serde",
+	"admin/schemas":     "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
 	"admin/tables":      "admin protocol",
 	"admin/topiccopy":   "admin admin/rawlog config config/foreign",
 	"audit":             "auth",
@@ -33,12 +33,12 @@ var mayImport = map[string]string{
 	"auth/oidc":         "auth/certs auth/sasl config",
 	"broker": "audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
-		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage protocol " +
+		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
 		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost",
 	"broker/autocreate": "auth errcode metadata host/view protocol/records",
 	"errcode":           "protocol quorum record replica storage tiered tiered/state transport",
-	"broker/hosting": "broker/autocreate errcode coordinator/runner metadata host/network host/view protocol " +
+	"broker/hosting": "broker/autocreate config errcode coordinator/runner metadata host/network host/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
 	"broker/lag":       "coordinator host/network host/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata host/view protocol storage",
@@ -57,7 +57,7 @@ var mayImport = map[string]string{
 		"tiered admin/tables",
 	"clientconfig":        "auth/certs auth/mskiam auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
-	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables protocol table",
+	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables policy protocol protocol/handshake table",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
@@ -96,19 +96,19 @@ var mayImport = map[string]string{
 	"host/network": "capacity config metadata host/logging host/security host/view protocol quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "audit/trail broker broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "audit/trail auth broker broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",
 	"objstore":              "auth/awsconfig objstore/transfer",
 	"objstore/azure":        "objstore objstore/transfer",
 	"observe/alerts":        "observe/health",
-	"observe/checklist":     "auth auth/acl auth/sasl config observe/health",
+	"observe/checklist":     "auth auth/acl auth/sasl config observe/health policy",
 	"observe/usage":         "protocol/records",
 	"observe/clientmetrics": "config record",
 	"observe/health":        "protocol",
 	"ottla":                 "config console console/sso node host/security",
-	"policy":                "config metadata",
+	"policy":                "config metadata protocol/records",
 	"protocol/coordinators": "protocol/records",
 	"protocol/handshake":    "protocol",
 	"protocol/mirrorscope":  "protocol protocol/records",

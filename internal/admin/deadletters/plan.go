@@ -2,7 +2,7 @@
 // again, marked so that other share groups skip them.
 //
 // Read [NewPlan], then [Plan.Run]. A replay deletes nothing. Its progress is the committed offsets
-// of [ProgressGroup] in the dead-letter topic, which pass a letter only after its job is
+// of [protocol.ReplayGroup] in the dead-letter topic, which pass a letter only after its job is
 // acknowledged. So a replay that is interrupted, or runs twice at once, may repeat jobs, and loses
 // none.
 package deadletters
@@ -28,11 +28,8 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/protocol"
 )
-
-// ProgressGroup returns the consumer group that has the progress of a share group's replays. An ACL
-// on a prefix of the share group's name covers it.
-func ProgressGroup(group string) string { return group + ".replay" }
 
 // A RefusedError says why letters cannot be replayed until the user changes something.
 type RefusedError struct{ Reason string }
@@ -137,12 +134,12 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	if p.subscribed, err = admin.CommittedOffsets(ctx, adm, o.Group, true, o.Timeout); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
-	progress, err := admin.CommittedOffsets(ctx, adm, ProgressGroup(o.Group), false, o.Timeout)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	progress, err := p.progress(ctx)
+	if err != nil {
 		return nil, err
 	}
 	for partition := range partitions {
-		if err := p.addPartition(ctx, partition, progress[o.From][partition].At); err != nil {
+		if err := p.addPartition(ctx, partition, progress[partition].At); err != nil {
 			return nil, err
 		}
 	}
@@ -186,18 +183,35 @@ var errLimit = errors.New("the limit is reached")
 // errTooLarge ends it at Options.MaxLetterBytes.
 var errTooLarge = errors.New("the letter is too large")
 
-// addPartition plans a partition of the dead-letter topic from its committed offset on.
-func (p *Plan) addPartition(ctx context.Context, partition int32, committed int64) error {
+// unreplayed returns the part of a partition of the dead-letter topic that no replay has passed.
+func (p *Plan) unreplayed(ctx context.Context, partition int32, committed int64) (span, error) {
 	log := p.cursor(partition)
 	if err := log.Refresh(ctx); err != nil {
+		return span{}, err
+	}
+	if committed > log.End { // the log was truncated, so the offset says nothing about its letters
+		return span{partition, log.Start, log.End}, nil
+	}
+	return span{partition, max(committed, log.Start), log.End}, nil
+}
+
+// progress returns the committed offsets of the replays.
+func (p *Plan) progress(ctx context.Context) (map[int32]kadm.OffsetResponse, error) {
+	committed, err := admin.CommittedOffsets(ctx, kadm.NewClient(p.Client), protocol.ReplayGroup(p.Group), false, p.Timeout)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, nil
+	}
+	return committed[p.From], err
+}
+
+// addPartition plans a partition of the dead-letter topic from its committed offset on.
+func (p *Plan) addPartition(ctx context.Context, partition int32, committed int64) error {
+	s, err := p.unreplayed(ctx, partition, committed)
+	if err != nil {
 		return err
 	}
-	s := span{partition, max(committed, log.Start), log.End}
-	if committed > log.End { // the log was truncated, so the offset says nothing about its letters
-		s.first = log.Start
-	}
 	var last int64
-	err := p.eachLetter(ctx, s, func(l letter) error {
+	err = p.eachLetter(ctx, s, func(l letter) error {
 		last = l.offset
 		return p.addLetter(ctx, partition, l)
 	})
@@ -210,7 +224,7 @@ func (p *Plan) addPartition(ctx context.Context, partition int32, committed int6
 			p.position(partition, last), humanize.Bytes(p.MaxLetterBytes), quote.Command("ottla group replay", "", p.Group)))
 	case errors.As(err, new(*RefusedError)):
 		s.next, p.Preview.More = last, true
-		skip := quote.Command("ottla group seek", fmt.Sprint("--to-offset=", last+1), ProgressGroup(p.Group), fmt.Sprintf("%s:%d", p.From, partition))
+		skip := quote.Command("ottla group seek", fmt.Sprint("--to-offset=", last+1), protocol.ReplayGroup(p.Group), fmt.Sprintf("%s:%d", p.From, partition))
 		p.Refusal = errors.Join(p.Refusal, fmt.Errorf("the replay stops at %s: %w (name a topic with --to; or, once the letters before it are replayed, skip it: %s)",
 			p.position(partition, last), err, skip))
 	case err != nil:

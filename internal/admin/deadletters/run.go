@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/protocol"
 )
 
 // A round is the jobs between two commits. It ends at so many jobs, or bytes.
@@ -137,5 +138,5 @@ func (w *writer) commit(ctx context.Context, partition int32, offset int64) erro
 	defer cancel()
 	var offsets kadm.Offsets
 	offsets.AddOffset(w.From, partition, offset, -1)
-	return w.cluster.CommitOffsets(ctx, ProgressGroup(w.Group), false, offsets)
+	return w.cluster.CommitOffsets(ctx, protocol.ReplayGroup(w.Group), false, offsets)
 }

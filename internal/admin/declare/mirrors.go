@@ -43,7 +43,7 @@ func readMirror(name string, v value) mirror {
 	m := mirror{at: v, sourceConfig: readSourceConfig(f.get("sourceConfig")), config: map[string]string{}, spec: protocol.MirrorSpec{
 		Name: name, Source: f.get("source").required(), Topics: f.get("topics").required(), Exclude: f.get("exclude").textOr(""),
 		ReplicationFactor: int16(f.get("replicationFactor").count(16)), Fetchers: int32(f.get("fetchers").count(32)),
-		Rate: readQuantity(f.get("throttle"), "bytes per second, such as 50M", admin.ParseCount), SyncMs: readQuantity(f.get("syncInterval"), "a time, such as 5s", parseMillis),
+		Rate: readQuantity(f.get("throttle"), "bytes per second, such as 50M", admin.ParseRate), SyncMs: readQuantity(f.get("syncInterval"), "a time, such as 5s", parseMillis),
 	}}
 	for _, pattern := range []mirrorField{{"topics", m.spec.Topics}, {"exclude", m.spec.Exclude}} {
 		if err := mirrors.CheckPattern(pattern.text); err != nil {

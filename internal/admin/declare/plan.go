@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -150,6 +151,10 @@ func (p *planner) validate(ctx context.Context) error {
 			p.notef("not validated, since the files relax a policy first: %s", err)
 			continue
 		}
+		if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), deadLetterPrefixKey) && slices.ContainsFunc(p.Steps, changesDeadLetterPrefix) {
+			p.notef("not validated, since the files change the prefix first: %s", err)
+			continue
+		}
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) {
 			p.notef("not validated: %s", err)
 			continue
@@ -159,6 +164,13 @@ func (p *planner) validate(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// deadLetterPrefixKey is the cluster's setting by which a group's dead-letter topic is validated.
+const deadLetterPrefixKey = "errors.deadletterqueue.topic.name.prefix"
+
+func changesDeadLetterPrefix(s Step) bool {
+	return s.scope == clusterScope && slices.ContainsFunc(s.Details, func(change string) bool { return strings.Contains(change, deadLetterPrefixKey) })
 }
 
 // add appends a step. A step that prunes is only counted unless that is wanted.

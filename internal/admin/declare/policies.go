@@ -67,7 +67,7 @@ func (s policies) plan(ctx context.Context, p *planner) error {
 		}
 		undeclared++
 		p.add(Step{
-			Action: Update, Resource: policyName(r.Prefix), Details: []string{changed(r.Property, admin.AllowedForPeople(r), notSet)}, deletions: 1,
+			Action: Update, Resource: policyName(r.Prefix), Details: []string{changed(r.Property, r.ForPeople(), notSet)}, deletions: 1,
 			run: func(ctx context.Context, dryRun bool) error {
 				return admin.AlterPolicies(ctx, p.admin, nil, policy.Rules{r}, dryRun)
 			},
@@ -90,9 +90,9 @@ func (p *planner) planRules(actual, declared policy.Rules, relaxing bool) {
 		}
 		from := notSet
 		if exists {
-			from = admin.AllowedForPeople(old)
+			from = old.ForPeople()
 		}
-		set, step.Details = append(set, r), append(step.Details, changed(r.Property, from, admin.AllowedForPeople(r)))
+		set, step.Details = append(set, r), append(step.Details, changed(r.Property, from, r.ForPeople()))
 	}
 	if len(set) == 0 {
 		return
@@ -123,7 +123,7 @@ func (policies) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {
 			node = newMapping()
 			put(all, cmp.Or(r.Prefix, allTopics), node)
 		}
-		put(node, r.Property, plainNode(admin.AllowedForPeople(r)))
+		put(node, r.Property, plainNode(r.ForPeople()))
 	}
 	return all, err
 }

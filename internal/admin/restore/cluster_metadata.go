@@ -50,6 +50,7 @@ func (c *clusterRestore) planSettings(ctx context.Context) (step, error) {
 	}
 	var s step
 	var missing []backup.Settings
+	var deadLetters []deadLetterTopic
 	for _, saved := range c.backup.Settings {
 		resource := saved.Resource()
 		isBroker := func(id int32) bool { return strconv.Itoa(int(id)) == resource.Name }
@@ -65,6 +66,10 @@ func (c *clusterRestore) planSettings(ctx context.Context) (step, error) {
 		all := len(saved.Values)
 		saved.Values = c.missingValues(saved, have[resource].Values)
 		s.restored, s.existing = s.restored+len(saved.Values), s.existing+all-len(saved.Values)
+		if topic, ok := saved.Values[deadLetterTopicKey]; ok && resource.Kind == kmsg.ConfigResourceTypeGroupConfig {
+			deadLetters = append(deadLetters, deadLetterTopic{resource, topic})
+			delete(saved.Values, deadLetterTopicKey)
+		}
 		if len(saved.Values) == 0 {
 			continue
 		}
@@ -75,11 +80,36 @@ func (c *clusterRestore) planSettings(ctx context.Context) (step, error) {
 			missing = append(missing, saved)
 		}
 	}
-	s.apply = each(missing, func(ctx context.Context, saved backup.Settings) error {
+	set := each(missing, func(ctx context.Context, saved backup.Settings) error {
 		_, _, err := c.cluster.Alter(ctx, saved.Resource(), saved.Values, nil, false)
 		return err
 	})
+	s.apply = func(ctx context.Context) error {
+		if err := set(ctx); err != nil {
+			return err
+		}
+		return each(deadLetters, c.restoreDeadLetterTopic)(ctx)
+	}
 	return s, nil
+}
+
+const deadLetterTopicKey = "errors.deadletterqueue.topic.name"
+
+// A deadLetterTopic is a setting of a group. It is restored after the cluster's settings, since
+// those say which names are valid.
+type deadLetterTopic struct {
+	group admin.Resource
+	name  string
+}
+
+// restoreDeadLetterTopic only notes a name that cannot work, which an earlier release has stored.
+func (c *clusterRestore) restoreDeadLetterTopic(ctx context.Context, t deadLetterTopic) error {
+	_, _, err := c.cluster.Alter(ctx, t.group, map[string]string{deadLetterTopicKey: t.name}, nil, false)
+	if errors.Is(err, kerr.InvalidConfig) {
+		c.note(fmt.Sprintf("%s has no dead-letter topic, so it drops failed jobs until you set one: %v", t.group, err))
+		return nil
+	}
+	return err
 }
 
 // deferPolicies moves the rules of topic policies from settings to c.policies.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/broker/autocreate"
+	"ottla/internal/config"
 	"ottla/internal/host/network"
 	"ottla/internal/host/view"
 	"ottla/internal/metadata"
@@ -36,23 +37,38 @@ type DeadLetters struct {
 	Peers    *network.Peers
 }
 
-// Topic implements queue.Options.DeadLetterTopic. The broker writes with its own rights.
-// So the topic has to agree to it, or who may configure a group could write anywhere (KIP-1191).
-func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue.DeadLetterTopic, error) {
-	c := d.View.Config()
-	if prefix := c.String("errors.deadletterqueue.topic.name.prefix"); !strings.HasPrefix(name, prefix) {
-		return queue.DeadLetterTopic{}, fmt.Errorf("the name of dead-letter topic %s does not begin with %q (errors.deadletterqueue.topic.name.prefix)", name, prefix)
+// CheckDeadLetterTopic returns why a broker with a configuration cannot write dead letters to the
+// topic of a name, as far as the metadata tell. A topic that the broker would create passes.
+//
+// The broker writes with its own permissions, so the topic has to allow that use (KIP-1191).
+func CheckDeadLetterTopic(img *metadata.Image, c *config.Config, name string) error {
+	if err := metadata.CheckDeadLetterName(name, c.String(metadata.DeadLetterPrefixKey)); err != nil {
+		return err
 	}
-	if d.View.Image().TopicByName(name) == nil && c.Bool("errors.deadletterqueue.auto.create.topics.enable") {
+	switch topic := img.TopicByName(name); {
+	case topic == nil && c.Bool(metadata.DeadLetterAutoCreateKey):
+	case topic == nil:
+		return fmt.Errorf("there is no topic %s: create it with %s=true", name, metadata.DeadLetterEnableKey)
+	case !c.Topic(img.Config(metadata.TopicResource(name))).Bool(metadata.DeadLetterEnableKey):
+		return fmt.Errorf("topic %s takes no dead letters: set its %s=true", name, metadata.DeadLetterEnableKey)
+	}
+	return nil
+}
+
+// Topic implements queue.Options.DeadLetterTopic.
+func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue.DeadLetterTopic, error) {
+	img, c := d.View.Image(), d.View.Config()
+	if err := CheckDeadLetterTopic(img, c, name); err != nil {
+		return queue.DeadLetterTopic{}, err
+	}
+	topic := img.TopicByName(name)
+	if topic == nil {
 		if err := d.createDeadLetterTopic(ctx, name); err != nil {
 			return queue.DeadLetterTopic{}, fmt.Errorf("create dead-letter topic %s: %w", name, err)
 		}
+		return d.Topic(ctx, name, from) // another client may have created it, with other settings
 	}
-	img := d.View.Image()
-	topic, settings := img.TopicByName(name), c.Topic(img.Config(metadata.TopicResource(name)))
-	if topic == nil || !settings.Bool("errors.deadletterqueue.group.enable") {
-		return queue.DeadLetterTopic{}, fmt.Errorf("there is no topic %s with errors.deadletterqueue.group.enable=true: create it, or set that", name)
-	}
+	settings := c.Topic(img.Config(metadata.TopicResource(name)))
 	partition := from % int32(topic.PartitionCount())
 	produce := d.produceAtLeader
 	if topic.Partition(partition).Leader == d.View.NodeID {
@@ -69,11 +85,14 @@ func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue
 func (d *DeadLetters) createDeadLetterTopic(ctx context.Context, name string) error {
 	t := d.Topics.NewTopic(name)
 	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{
-		{Name: "errors.deadletterqueue.group.enable", Value: kmsg.StringPtr("true")},
+		{Name: metadata.DeadLetterEnableKey, Value: kmsg.StringPtr("true")},
 		{Name: "message.timestamp.type", Value: kmsg.StringPtr("CreateTime")},
 	}
-	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); !errors.Is(err, kerr.TopicAlreadyExists) {
+	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
+	}
+	if d.View.Image().TopicByName(name) == nil {
+		return errors.New("this broker does not know it yet")
 	}
 	return nil
 }

@@ -55,7 +55,22 @@ func (s *Service) authorizeCreation(ctx context.Context, spec protocol.TableSpec
 	if own := protocol.TableName(spec.Topic); !strings.HasPrefix(spec.Name+"_", own+"_") && !s.isAdministrator(ctx) {
 		return errcode.New(kerr.ClusterAuthorizationFailed, "A name that does not begin with %.250s_ needs the permission ALTER on the cluster.", own)
 	}
+	if s.isDefaultOfOthers(ctx, spec) && !s.isAdministrator(ctx) {
+		return errcode.New(kerr.TopicAuthorizationFailed, "%.250s is the default table name of another topic, on which you lack the permission ALTER_CONFIGS. "+
+			"Choose a longer name, such as --name %.250[1]s_2.", spec.Name)
+	}
 	return nil
+}
+
+// isDefaultOfOthers reports whether a new table would have the default name of a topic that the
+// session in ctx may not alter. shop.eu.orders and shop-eu.orders have the same one, for example.
+func (s *Service) isDefaultOfOthers(ctx context.Context, spec protocol.TableSpec) bool {
+	for topic := range s.o.View.Image().Topics() {
+		if len(topic.Name) == len(spec.Name) && protocol.TableName(topic.Name) == spec.Name && s.authorizeTopic(auth.Quietly(ctx), topic.Name, auth.AlterConfigs) != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // readable returns the tables of the built-in catalog that the sender of a request may read.

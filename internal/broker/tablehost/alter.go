@@ -18,6 +18,7 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (r
 	switch req.Op {
 	case protocol.CreateTable:
 		change.Table, err = s.define(ctx, req.Spec)
+		change.Owner = auth.From(ctx).Principal.String()
 	case protocol.UpdateTable, protocol.PauseTable, protocol.ResumeTable, protocol.DeleteTable:
 		change.Table = protocol.Table{Spec: req.Spec, Version: req.TableVersion, Pause: protocol.TablePause{Cause: protocol.TableByUser}}
 		change.Table.ID, err = s.changeable(ctx, req.Spec.Name)

@@ -157,6 +157,8 @@ func aboutGroup(g admin.GroupDetail, stuck []health.Stuck, trend Trend) Answer {
 		return Answer{health.Warning, fmt.Sprintf("The group cannot run: topic %s is missing.", g.MissingTopics[0])}
 	case g.State == "NotReady":
 		return Answer{health.Warning, "The group cannot run with its topics as they are. The application's log says why."}
+	case g.ReplaysOf != "":
+		return Answer{Text: fmt.Sprintf("The group only holds the progress of the replays of %s.", g.ReplaysOf)}
 	case len(g.Partitions) == 0:
 		return Answer{Text: "The group reads nothing yet."}
 	case g.Lag == 0 && unknown == 0:

@@ -230,7 +230,7 @@ func (p *Pages) LimitUser(ctx context.Context, _ string, l NewLimit, dryRun bool
 	if !op.Remove {
 		var err error
 		if op.Value, err = admin.ParseLimit(l.Value); err != nil {
-			return Change{}, wrong("%s is not a number, such as 10M", l.Value)
+			return Change{}, wrong("%s is not a number, such as 10MiB", l.Value)
 		}
 		c = newChange(dryRun, "ottla quota set --user "+quote.Words(l.User, l.Key+"="+l.Value))
 		says := fmt.Sprintf("%s may "+limits[l.Key]+" at each broker.", who, l.Value)

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/admin/deadletters"
 	"ottla/internal/auth"
 	"ottla/internal/base/quote"
+	"ottla/internal/protocol"
 )
 
 // A replay has to end within its HTTP request. These bound its jobs and its time.
@@ -54,7 +55,7 @@ func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, _ struct{},
 
 // planReplay returns a plan that has letters. It requires the rights that the command needs.
 func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan, error) {
-	progress := deadletters.ProgressGroup(group)
+	progress := protocol.ReplayGroup(group)
 	for _, need := range []struct {
 		op    auth.Operation
 		group string

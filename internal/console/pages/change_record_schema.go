@@ -72,39 +72,46 @@ func (p *Pages) chosenVersion(ctx context.Context, choice SchemaChoice) (schemas
 	return v, err
 }
 
-// encode encodes JSON by a version, within the node's memory for schemas. The texts of references
-// are fetched before their cost is known, so it encodes one at a time.
-func (s *Source) encode(ctx context.Context, v schemas.Version, choice SchemaChoice, text []byte) ([]byte, error) {
+// encode encodes JSON by a version.
+func (s *Source) encode(ctx context.Context, v schemas.Version, choice SchemaChoice, text []byte) (encoded []byte, err error) {
+	err = s.withEncoder(ctx, v, choice.Message, text, func(encoder *schemas.Encoder) (err error) {
+		encoder.Form = choice.Form
+		switch encoded, err = encoder.Encode(text); {
+		case schemas.IsAmbiguous(err):
+			return wrong("%v; choose the form of the JSON", err)
+		case err != nil:
+			return wrong("%v", err)
+		}
+		return nil
+	})
+	return encoded, err
+}
+
+// withEncoder calls use with the encoder of a version, within the node's memory for schemas and for
+// a text. The texts of references are fetched before their cost is known, so calls take turns.
+func (s *Source) withEncoder(ctx context.Context, v schemas.Version, message string, text []byte, use func(*schemas.Encoder) error) error {
 	select {
 	case s.encodeTurn <- struct{}{}:
 		defer func() { <-s.encodeTurn }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	waiting, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	cost, err := s.schemas.EncodingCost(waiting, v, text)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	lease, err := s.budget.Parsing.Acquire(waiting, "", cost)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer lease.Release()
-	encoder, err := s.schemas.Encoder(ctx, v, choice.Message)
+	encoder, err := s.schemas.Encoder(ctx, v, message)
 	if err != nil {
-		return nil, wrong("%v", err)
+		return wrong("%v", err)
 	}
-	encoder.Form = choice.Form
-	encoded, err := encoder.Encode(text)
-	switch {
-	case schemas.IsAmbiguous(err):
-		return nil, wrong("%v; choose the form of the JSON", err)
-	case err != nil:
-		return nil, wrong("%v", err)
-	}
-	return encoded, nil
+	return use(encoder)
 }
 
 // flags returns the flags of `ottla produce` for the key or the value, each after a blank.

@@ -114,13 +114,14 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 		return GroupDetail{}, &NotFoundError{"group", name}
 	}
 	g, history := p.visibleGroup(all.groups[i])
+	g.DeadLetters = p.countDeadLetters(ctx, name, g.DeadLetters)
 	stuck := only(p.readers.Stuck(time.Now(), name), func(s health.Stuck) bool { return p.seesTopic(s.Topic) })
 	partitions := make([]GroupPartition, len(g.Partitions))
 	for i, history := range p.history.ofPartitions(&g) {
 		partitions[i] = GroupPartition{g.Partitions[i], history}
 	}
 	trend := p.trend(&all.groups[i])
-	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: aboutGroup(g, stuck, trend), Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
+	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: withDeadLetters(aboutGroup(g, stuck, trend), g.DeadLetters), Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
 		Timeline: p.history.timeline(), Trend: trend, Operations: p.operations(auth.Group, name, auth.Read, auth.Delete)}, nil
 }
 
@@ -178,6 +179,7 @@ func (s *Source) details(ctx context.Context) (groupList, error) {
 			now := time.Now()
 			s.history.addGroups(now, all.groups)
 			s.readers.Look(now, readings(all.groups))
+			s.noteLagging(all.groups)
 		}
 		all.missing = missing != nil
 		return all, err

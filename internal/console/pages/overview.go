@@ -1,12 +1,16 @@
 package pages
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"ottla/internal/admin"
 	"ottla/internal/auth"
+	"ottla/internal/base/humanize"
 	"ottla/internal/observe/health"
 )
 
@@ -24,12 +28,54 @@ func (p *Pages) Overview(ctx context.Context) (Overview, error) {
 		return Overview{}, err
 	}
 	o, err := remember(ctx, &p.memory, "overview", p.overview)
-	if err != nil || len(o.Problems) == 0 || SeesAll(p.rights) {
+	if err != nil {
 		return o, err
 	}
-	o.Problems = p.visibleProblems(o.Problems)
-	o.Headline = health.Headline(o.Problems)
+	if len(o.Problems) > 0 && !SeesAll(p.rights) {
+		o.Problems = p.visibleProblems(o.Problems)
+		o.Headline = health.Headline(o.Problems)
+	}
+	if len(o.Problems) == 0 {
+		o.Headline = cmp.Or(p.aboutLagging(), o.Headline)
+	}
 	return o, nil
+}
+
+// A laggingGroup is one of which the page Groups warns. Health does so later, or not at all.
+type laggingGroup struct {
+	name   string
+	topics []string
+}
+
+// noteLagging keeps the lagging groups, so that the overview need not describe all groups.
+func (s *Source) noteLagging(groups []admin.GroupDetail) {
+	var lagging []laggingGroup
+	whole := s.For(Unrestricted)
+	for i := range groups {
+		if g := &groups[i]; isBehind(g.LagSeconds) || whole.trend(g) == Growing {
+			lagging = append(lagging, laggingGroup{g.Name, topicsOf(g)})
+		}
+	}
+	s.lagging.Store(&lagging)
+}
+
+// aboutLagging returns the headline of a cluster without problems if the visitor has lagging
+// groups, or else "".
+func (p *Pages) aboutLagging() string {
+	lagging := p.lagging.Load()
+	if lagging == nil {
+		return ""
+	}
+	var names []string
+	for _, g := range *lagging {
+		if p.seesGroup(g.name) && !slices.ContainsFunc(g.topics, func(topic string) bool { return !p.seesTopic(topic) }) {
+			names = append(names, g.name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The cluster is healthy, but %s %s %s not keep up.", humanize.Word(len(names), "group", "groups"), list(names), humanize.Word(len(names), "does", "do"))
 }
 
 func (s *Source) overview(ctx context.Context) (o Overview, err error) {

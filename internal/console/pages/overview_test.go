@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/observe/health"
 )
@@ -44,5 +45,13 @@ func TestVisibleProblems(t *testing.T) {
 		if text := fmt.Sprintf("%+v", shown); len(shown) != test.shown || !strings.Contains(text, test.says) || strings.Contains(text, "secret") {
 			t.Errorf("%+v becomes %s", test.problems, text)
 		}
+	}
+}
+
+func TestOverviewNamesLaggingGroups(t *testing.T) {
+	s := new(Source)
+	s.noteLagging([]admin.GroupDetail{{Name: "search", LagSeconds: new(1.0)}, {Name: "reports", LagSeconds: new(600.0)}})
+	if got, want := s.For(Unrestricted).aboutLagging(), "The cluster is healthy, but group reports does not keep up."; got != want {
+		t.Errorf("the headline is %q, want %q", got, want)
 	}
 }

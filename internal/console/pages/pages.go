@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -54,9 +55,10 @@ type Source struct {
 	history history
 	readers health.Readers
 	bench   benches
+	lagging atomic.Pointer[[]laggingGroup] // as of the last look at the groups; nil before
 
 	tailTurns   chan struct{} // has an entry for each tail that is reading
-	replayTurns chan struct{} // likewise for replays of dead letters
+	replayTurns chan struct{} // likewise for replays and counts of dead letters
 	encodeTurn  chan struct{} // full while a record is encoded
 }
 

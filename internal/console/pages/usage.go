@@ -16,14 +16,15 @@ type Usage struct {
 	admin.Usage
 }
 
-// Usage asks all brokers. Its prefixes have only the topics that the visitor may describe.
-func (p *Pages) Usage(ctx context.Context) (Usage, error) {
-	if err := p.requireCluster(auth.Describe); err != nil {
-		return Usage{}, err
-	}
+// Usage asks all brokers. Its prefixes have only the topics that the visitor may describe. Without
+// Describe on the cluster, it has only the load of the visitor, whose name is user.
+func (p *Pages) Usage(ctx context.Context, user string) (Usage, error) {
 	u, err := remember(ctx, &p.memory, "usage", func(ctx context.Context) (admin.Usage, error) { return p.ask().Usage(ctx) })
 	if err != nil {
 		return Usage{}, err
+	}
+	if !p.mayCluster(auth.Describe) {
+		u = u.OfUser(user)
 	}
 	topics, err := p.visibleTopics(ctx)
 	u.Prefixes = admin.SumByPrefix(topics, nil)
@@ -32,10 +33,16 @@ func (p *Pages) Usage(ctx context.Context) (Usage, error) {
 
 func aboutUsage(u admin.Usage) Answer {
 	a := Answer{Text: "No client has sent a request lately."}
+	if u.OnlyUser != "" {
+		a.Text = "None of your clients has sent a request lately."
+	}
 	if len(u.Users) > 0 {
-		top := u.Users[0]
-		a.Text = fmt.Sprintf("The heaviest user is %s: it writes %s/s and reads %s/s, in %.1f requests a second.",
-			top.User, humanize.Bytes(top.Produced), humanize.Bytes(top.Fetched), top.Requests)
+		top, who := u.Users[0], "The heaviest user"
+		if u.OnlyUser != "" {
+			who = "Your user"
+		}
+		a.Text = fmt.Sprintf("%s is %s: it writes %s/s and reads %s/s, in %.1f requests a second.",
+			who, top.User, humanize.Bytes(top.Produced), humanize.Bytes(top.Fetched), top.Requests)
 	}
 	if throttled := only(u.Users, func(r admin.ClientRates) bool { return r.Throttled > 0 }); len(throttled) > 0 {
 		a.Text += fmt.Sprintf(" %s throttled.", humanize.PluralOf(len(throttled), "user is", "users are"))

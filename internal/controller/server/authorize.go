@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -199,42 +201,84 @@ func (p *permissions) enlargeAllowed(ctx context.Context, req *kmsg.CreatePartit
 
 func (p *permissions) replaceAllowed(ctx context.Context, req *kmsg.AlterConfigsRequest, answer client.Call) (kmsg.Response, error) {
 	rest := *req
-	var refused []kmsg.AlterConfigsRequestResource
-	rest.Resources, refused = part(req.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
-		return p.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
+	var refused []kmsg.AlterConfigsResponseResource
+	rest.Resources, _ = part(req.Resources, func(r *kmsg.AlterConfigsRequestResource) bool {
+		var deadLetterTopic *string
+		for _, c := range r.Configs {
+			if c.Name == metadata.DeadLetterTopicKey {
+				deadLetterTopic = c.Value
+			}
+		}
+		refusal, ok := p.mayAlter(ctx, r.ResourceType, r.ResourceName, deadLetterTopic)
+		if !ok {
+			refused = append(refused, refusal)
+		}
+		return ok
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
 		return nil, err
 	}
 	out := resp.(*kmsg.AlterConfigsResponse)
-	for _, r := range refused {
-		rr := kmsg.NewAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode = p.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
-		out.Resources = append(out.Resources, rr)
-	}
+	out.Resources = append(out.Resources, refused...)
 	return out, nil
 }
 
 func (p *permissions) alterAllowed(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest, answer client.Call) (kmsg.Response, error) {
 	rest := *req
-	var refused []kmsg.IncrementalAlterConfigsRequestResource
-	rest.Resources, refused = part(req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
-		return p.refuseAlter(ctx, r.ResourceType, r.ResourceName) == nil
+	var refused []kmsg.IncrementalAlterConfigsResponseResource
+	rest.Resources, _ = part(req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) bool {
+		var deadLetterTopic *string
+		for _, c := range r.Configs {
+			if c.Name == metadata.DeadLetterTopicKey && c.Op != kmsg.IncrementalAlterConfigOpDelete {
+				deadLetterTopic = c.Value
+			}
+		}
+		refusal, ok := p.mayAlter(ctx, r.ResourceType, r.ResourceName, deadLetterTopic)
+		if !ok {
+			refused = append(refused, kmsg.IncrementalAlterConfigsResponseResource(refusal))
+		}
+		return ok
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {
 		return nil, err
 	}
 	out := resp.(*kmsg.IncrementalAlterConfigsResponse)
-	for _, r := range refused {
-		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
-		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		rr.ErrorCode = p.refuseAlter(auth.Quietly(ctx), r.ResourceType, r.ResourceName).Code
-		out.Resources = append(out.Resources, rr)
-	}
+	out.Resources = append(out.Resources, refused...)
 	return out, nil
+}
+
+// mayAlter reports whether the session in ctx may change a configuration, and otherwise returns the
+// refusal. deadLetterTopic is nil unless the change sets one. The controller refuses a change that
+// has a key twice.
+func (p *permissions) mayAlter(ctx context.Context, kind kmsg.ConfigResourceType, name string, deadLetterTopic *string) (refusal kmsg.AlterConfigsResponseResource, ok bool) {
+	refusal = kmsg.NewAlterConfigsResponseResource()
+	refusal.ResourceType, refusal.ResourceName = kind, name
+	if err := p.refuseAlter(ctx, kind, name); err != nil {
+		refusal.ErrorCode = err.Code
+	} else if kind == kmsg.ConfigResourceTypeGroupConfig && deadLetterTopic != nil {
+		if why := p.refuseDeadLetters(ctx, name, strings.TrimSpace(*deadLetterTopic)); why != "" {
+			refusal.ErrorCode, refusal.ErrorMessage = kerr.TopicAuthorizationFailed.Code, &why
+		}
+	}
+	return refusal, refusal.ErrorCode == 0
+}
+
+// refuseDeadLetters returns why the session in ctx may not send a group's dead letters to a topic,
+// or "". Brokers write and create that topic as themselves, so the permissions are checked here.
+// Kafka checks none. A name that is stored already needs none either.
+func (p *permissions) refuseDeadLetters(ctx context.Context, group, topic string) string {
+	img := p.view.Image()
+	switch {
+	case topic == "" || topic == img.DeadLetterTopic(group):
+	case !p.authorizer.AllowsTopic(ctx, auth.Write, topic):
+		return fmt.Sprintf("Dead letters need the permission WRITE on the topic %.250s.", topic)
+	case img.TopicByName(topic) != nil || !p.view.Config().Bool(metadata.DeadLetterAutoCreateKey):
+	case !p.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Create) && !p.authorizer.AllowsTopic(ctx, auth.Create, topic):
+		return fmt.Sprintf("A broker would create the dead-letter topic %.250s, which needs the permission CREATE on it.", topic)
+	}
+	return ""
 }
 
 // refuseAlter returns why the session in ctx may not change a configuration, or nil. Brokers and

@@ -3,6 +3,8 @@ package status
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,16 +33,27 @@ func (r *Reporter) Checklist(ctx context.Context) []checklist.Finding {
 	b := checklist.Broker{Config: r.view.Config(), Health: r.facts(), Disks: r.probeDisks(ctx)}
 	b.Health.Uncovered = r.uncovered.get(img, b.Config, findUncoveredTopics)
 	b.MaxFiles, b.MaxMaps = vfs.Limits()
-	b.Policies = len(policy.FromSettings(img.Config(metadata.ClusterDefaults)))
-	for range img.ClientQuotas() {
-		b.Quotas++
+	b.Policies, b.DefaultQuotas = policy.FromSettings(img.Config(metadata.ClusterDefaults)), defaultQuotas(img)
+	for topic := range b.Policies.Violations(img, b.Config.Topic(nil), func(string) bool { return true }) {
+		b.Violators = append(b.Violators, topic)
 	}
+	b.Violators = slices.Compact(b.Violators)
 	for _, d := range r.dirs.Data() {
 		for _, l := range d.Logs() {
 			b.Segments += l.SegmentCount()
 		}
 	}
 	return b.Check()
+}
+
+// defaultQuotas returns [checklist.Broker].DefaultQuotas.
+func defaultQuotas(img *metadata.Image) (keys []string) {
+	for q := range img.ClientQuotas() {
+		if !slices.ContainsFunc(q.Entity, func(c metadata.QuotaComponent) bool { return c.Name != nil }) {
+			keys = slices.AppendSeq(keys, maps.Keys(q.Limits))
+		}
+	}
+	return keys
 }
 
 func (r *Reporter) probeDisks(ctx context.Context) []checklist.Disk {

@@ -45,6 +45,7 @@ type Options struct {
 	// Authenticator knows the node's own credentials.
 	Authenticator *security.Authenticator
 	Audit         *trail.Trail
+	Authorizer    *security.Authorizer
 	// Controller is nil on a node that is no controller.
 	Controller *server.Server
 	// Lifecycle and Services are nil on a node that is no broker. The services need not have
@@ -72,6 +73,7 @@ type Reporter struct {
 	disks     map[*storage.Dir]*dirState // the map never changes
 	ill       perImage[[]health.Partition]
 	uncovered perImage[[]health.TopicDurability]
+	faulty    perImage[health.FaultySettings]
 	late      atomic.Pointer[[]health.LateGroup] // nil before the first look at the groups
 	// caughtUp: since the start, there was a moment at which all replicas of this broker were in
 	// sync that have a leader.
@@ -155,6 +157,7 @@ func (r *Reporter) facts() health.Facts {
 		f.MirrorNotes = r.Mirrors.Notes("")
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
+		f.Settings = r.faulty.get(img, r.view.Config(), r.findFaultySettings)
 		if late := r.late.Load(); late != nil {
 			f.Late = *late
 		}

@@ -33,7 +33,8 @@ func (r *Reporter) WatchGroups(ctx context.Context) error {
 // readings yields how far groups have read the partitions that they are reading. It leaves out
 // those for which nothing was committed. Many clients commit nothing before they have read a
 // record, and a group that began at the end of a partition does not miss what is before. It also
-// leaves out the offsets that a mirror commits: their consumers run at the source.
+// leaves out the offsets that a mirror commits: their consumers run at the source. And it leaves
+// out the progress of replays, which no consumer is to advance.
 func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield func(health.Reading) bool) {
 	ctx, cancel := context.WithTimeout(ctx, groupsWait)
 	defer cancel()
@@ -48,6 +49,9 @@ func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield f
 	img := r.view.Image()
 	return func(yield func(health.Reading) bool) {
 		for i, g := range groups {
+			if _, ofReplays := img.ReplayedGroup(g.Group); ofReplays && g.Members == 0 {
+				continue
+			}
 			for topic := range g.Reads {
 				for _, p := range lags[i][topic] {
 					reading := health.Reading{Group: g.Group, Topic: topic, Partition: p.ID, Committed: p.Committed, Unread: p.Records, Age: max(p.Age, 0)}

@@ -187,6 +187,8 @@ func TestHealth(t *testing.T) {
 		return slices.Values([]health.Partition{p, p})
 	}
 	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true, health.AuditTrail: true} // nobody has to hurry
+	// Once dead letters wait, work is stalled too.
+	found[health.BeyondPermissions], found[health.DeadLetterTopic] = true, true
 	for _, f := range []health.Facts{
 		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
 		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {SchemaRegistry: bad},

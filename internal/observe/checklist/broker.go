@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/config"
 	"ottla/internal/observe/health"
+	"ottla/internal/policy"
 )
 
 // A Broker has the facts of one broker.
@@ -24,8 +25,10 @@ type Broker struct {
 	Disks             []Disk
 	MaxFiles, MaxMaps int // limits of the process; math.MaxInt32 if there is none
 	Segments          int // in its log directories
-	Quotas            int // entities that have one
-	Policies          int // rules of topic policies
+	// DefaultQuotas are the keys of the quotas that limit every user and client id.
+	DefaultQuotas []string
+	Policies      policy.Rules
+	Violators     []string // the topics that violate one of Policies, sorted
 }
 
 // A Disk is the result of probing a log directory.
@@ -206,13 +209,4 @@ func (b *Broker) authorization() []Finding {
 		return []Finding{{Status: Fail, Detail: "anonymous clients are super users", Remedy: "Authenticate the nodes, then remove User:ANONYMOUS from super.users."}}
 	}
 	return []Finding{found("what no ACL allows is denied")}
-}
-
-func (b *Broker) quotas() []Finding {
-	return found("%s", humanize.Plural(b.Quotas, "quota")).require(b.Quotas > 0, Warn, "One client can take all bandwidth. Set defaults with `ottla quota set --user '*'`.")
-}
-
-func (b *Broker) policies() []Finding {
-	return found("%s for topics", humanize.Plural(b.Policies, "rule")).require(b.Policies > 0, Warn,
-		"A new topic can have any settings. Begin with `ottla policy set replicas=3.. min.insync.replicas=2..`.")
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/observe/health"
+	"ottla/internal/policy"
 )
 
 // readyBroker passes all checks, but for the settings.
@@ -23,7 +24,8 @@ func readyBroker(t *testing.T, settings ...string) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Broker{Config: c, MaxFiles: 100_000, MaxMaps: 65_530, Segments: 100, Quotas: 1, Policies: 1,
+	return &Broker{Config: c, MaxFiles: 100_000, MaxMaps: 65_530, Segments: 100,
+		DefaultQuotas: []string{"producer_byte_rate", "consumer_byte_rate"}, Policies: rules("replicas=3..", "min.insync.replicas=2..", "unclean.leader.election.enable=false"),
 		Disks: []Disk{{Path: "/d", FileSystem: "xfs", Sync: time.Millisecond}}, Health: health.Facts{Dirs: []health.Dir{{Path: "/d", Total: 100, Free: 31}}}}
 }
 
@@ -67,12 +69,38 @@ func TestBrokerFacts(t *testing.T) {
 		"unknown fsync":    func(b *Broker) { b.Disks[0].Failure = os.ErrDeadlineExceeded },
 		"warn open-files":  func(b *Broker) { b.MaxFiles = 1024 },
 		"warn memory-maps": func(b *Broker) { b.Segments = 40_000 },
-		"warn policies":    func(b *Broker) { b.Policies = 0 },
-		"warn quotas":      func(b *Broker) { b.Quotas = 0 },
+		"warn policies":    func(b *Broker) { b.Violators = []string{"legacy"} },
+		"warn quotas":      func(b *Broker) { b.DefaultQuotas = b.DefaultQuotas[:1] },
 	} {
 		b := readyBroker(t)
 		change(b)
 		expect(t, b.Check(), want)
+	}
+}
+
+// rules returns those of settings, whose keys lack their common beginning.
+func rules(settings ...string) policy.Rules {
+	values := map[string]string{}
+	for _, s := range settings {
+		key, value, _ := strings.Cut(s, "=")
+		values[config.PolicyKeyPrefix+key] = value
+	}
+	return policy.FromSettings(values)
+}
+
+func TestPoliciesMustEnforceTheFaultModel(t *testing.T) {
+	const required = "replicas=3..5 min.insync.replicas=2 unclean.leader.election.enable=false "
+	for settings, want := range map[string]string{
+		required + "replicas.prefix.shop.=4":                   "",
+		"retention.ms.prefix.nobody.=..":                       "`ottla policy set replicas=3.. min.insync.replicas=2.. unclean.leader.election.enable=false`",
+		required + "replicas=2..":                              "`ottla policy set replicas=3..`",
+		required + "replicas.prefix.tmp.=..":                   "`ottla policy set --prefix=tmp. replicas=3..`",
+		required + "unclean.leader.election.enable=false,true": "`ottla policy set unclean.leader.election.enable=false`",
+	} {
+		got := (&Broker{Policies: rules(strings.Fields(settings)...)}).policies()
+		if len(got) != 1 || (got[0].Status == Pass) != (want == "") || !strings.Contains(got[0].Remedy, want) {
+			t.Errorf("%s: %+v, want the remedy %s", settings, got, want)
+		}
 	}
 }
 

@@ -76,13 +76,16 @@ const (
 
 	NodeAuthentication Kind = "node_authentication"
 	AuditTrail         Kind = "audit_trail"
+
+	DeadLetterTopic   Kind = "dead_letter_topic"  // its name or its settings admit no letters
+	BeyondPermissions Kind = "beyond_permissions" // a stored setting that its owner would be refused
 )
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, DeadLetterTopic, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -146,6 +149,7 @@ type Facts struct {
 	// Uncovered are the topics that the fault model does not cover, although the cluster has enough
 	// brokers for that.
 	Uncovered []TopicDurability
+	Settings  FaultySettings
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
 	// Unreached is why no other broker is known to reach this node's broker; nil if one has.
@@ -384,7 +388,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		}
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), IgnoredGroupACLs(f.IgnoredGroups), f.ofTiering(), f.ofCoverage())
+	return slices.Concat(out, f.ofPartitions(), f.Protections.problems(), IgnoredGroupACLs(f.IgnoredGroups), f.ofTiering(), f.ofCoverage(), f.Settings.problems())
 }
 
 // The console's pages.

@@ -141,6 +141,7 @@ func TestNamesAreLabels(t *testing.T) {
 func TestPrefix(t *testing.T) {
 	for topic, want := range map[string]string{
 		"shop.eu.orders": "shop.", "team-a.orders": "team-a.", "logs-app_1": "logs-", "cdc_users": "cdc_", "orders": "orders",
+		"dlq.shop.workers": "dlq.shop.", "dlq.workers": "dlq.",
 		"__mine-a": "__mine-", "__": "__", "_schemas": Internal, "__remote_log_metadata": Internal,
 	} {
 		if got := Prefix(topic); got != want {

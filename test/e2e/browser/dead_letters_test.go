@@ -49,7 +49,7 @@ func TestReplayButton(t *testing.T) {
 	next(connect(kgo.ConsumeTopics("dlq.workers")))
 
 	ctx := browse(t, b.ConsoleURL()+"/groups/workers")
-	do(t, ctx, waitFor("Replay dead letters"), chromedp.Click(chromedp.CSS("button[data-change=replay]")),
+	do(t, ctx, waitFor("It has 1 dead letter in dlq.workers."), chromedp.Click(chromedp.CSS("button[data-change=replay]")),
 		waitFor("Replays 1 dead letter of group workers from dlq.workers to jobs."), tabTo("Replay them"), enter, waitFor("Replayed 1 dead letter"))
 	if job := next(worker); string(job.Value) != "job" || job.Offset != 1 {
 		t.Errorf("the worker gets %q at offset %d", job.Value, job.Offset)

@@ -111,6 +111,10 @@ func (q *failingQueue) create(c *client) bool {
 			return false
 		}
 	}
+	unusable := alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.name, map[string]string{"errors.deadletterqueue.topic.name": q.name + ".dlq"})
+	if c.admin(unusable).err == nil {
+		q.fail("replay", "%s gets a dead-letter topic to which no broker writes", q.name)
+	}
 	return true
 }
 
