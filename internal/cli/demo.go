@@ -24,7 +24,7 @@ type DemoStarted struct {
 
 func (a *app) demo() *cobra.Command {
 	return a.leaf(leaf{
-		use: "demo", short: "Run a demo cluster: three nodes, a simulated shop that produces, and consumer groups.",
+		use: "demo", short: "Run a demo cluster: three nodes, a simulated shop that produces, consumer groups and a queue.",
 		example: "ottla demo", result: DemoStarted{},
 		run: func(ctx context.Context, _ []string) error {
 			clients, err := localcluster.FreePorts(9092, 2*demo.Nodes)
@@ -82,7 +82,8 @@ func (a *app) greetDemo(d *demo.Demo, took time.Duration) error {
 		server := " -b " + d.Addr(1)
 		fmt.Fprintf(a.out, `Three nodes run in this process. A simulated web shop produces its access log and the
 changes of its MySQL table, and two consumer groups read them. Its payments are in Avro,
-with their schema in the registry. The cluster is real.
+with their schema in the registry. Its mails are jobs in a queue, and some of them fail.
+The cluster is real.
 
   console   %s   open it in a browser
   registry  %s   for serializers that use a schema registry
@@ -93,11 +94,15 @@ Try in a second terminal:
   ottla consume %s --offset end%s
   ottla consume %s -n 3%s
   ottla group describe %s%s
+  ottla group describe %s%s
   ottla topic describe %s%s
+  ottla policy list%s
+  ottla cluster usage%s
   ottla cluster health -w%s
 
 Type 2 and Enter to stop node 2, and once more to start it again. Ctrl-C ends the demo.
 
-`, d.ConsoleURL(1), r.Registry, d.ConsoleURL(1), demo.OrdersTopic, server, demo.PaymentsTopic, server, demo.SlowGroup, server, demo.LogTopic, server, server)
+`, d.ConsoleURL(1), r.Registry, d.ConsoleURL(1), demo.OrdersTopic, server, demo.PaymentsTopic, server, demo.SlowGroup, server, demo.MailGroup, server,
+			demo.LogTopic, server, server, server, server)
 	})
 }

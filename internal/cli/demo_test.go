@@ -18,6 +18,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/cli/demo"
 	"ottla/test/testenv"
+	"ottla/test/testnode"
 )
 
 // TestDemo plays the demo as a newcomer does: records flow, one group keeps up and the other does
@@ -63,6 +64,16 @@ func TestDemo(t *testing.T) {
 	if _, out, _ := run(t, "", "table", "list", "-b", started.Bootstrap); !strings.Contains(out, demo.PaymentsTopic) {
 		t.Errorf("the tables are %q", out)
 	}
+	if _, out, _ := run(t, "", "policy", "list", "-b", started.Bootstrap); !strings.Contains(out, "shop.") {
+		t.Errorf("the policies are %q", out)
+	}
+	if _, out, _ := run(t, "", "cluster", "usage", "-o", "name", "-b", started.Bootstrap); !strings.Contains(out, "shop\n") || !strings.Contains(out, "search\n") {
+		t.Errorf("the users are %q", out)
+	}
+	testnode.Await(t, "a dead letter of the queue", func() bool {
+		_, out, _ := run(t, "", "group", "describe", demo.MailGroup, "-b", started.Bootstrap)
+		return strings.Contains(out, "to replay")
+	})
 	var groups []admin.GroupDetail
 	if _, out, _ := run(t, "", "group", "describe", demo.SlowGroup, "-o", "json", "-b", started.Bootstrap); json.Unmarshal([]byte(out), &groups) != nil || groups[0].Lag <= 0 {
 		t.Errorf("the command sees no lag: %s", out)

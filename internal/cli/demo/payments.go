@@ -28,7 +28,7 @@ const paymentFields = `{"name":"order","type":"long"},{"name":"cents","type":"in
 
 // registerPayments registers the schemas of the payments, and keeps the encoder of the latest.
 func (d *Demo) registerPayments(ctx context.Context) error {
-	client, err := d.client(ctx, "demo", admin.ClientOptions(ottla.Version)...)
+	client, err := d.client(ctx, shopUser, "demo", admin.ClientOptions(ottla.Version)...)
 	if err != nil {
 		return err
 	}

@@ -19,12 +19,12 @@ const (
 
 // runFast is the member of FastGroup, until ctx ends.
 func (d *Demo) runFast(ctx context.Context) error {
-	return d.read(ctx, FastGroup, func(client *kgo.Client) { client.PollFetches(ctx) })
+	return d.read(ctx, searchUser, FastGroup, func(client *kgo.Client) { client.PollFetches(ctx) })
 }
 
 // runSlow is the member of SlowGroup, until ctx ends.
 func (d *Demo) runSlow(ctx context.Context) error {
-	return d.read(ctx, SlowGroup, func(client *kgo.Client) {
+	return d.read(ctx, analyticsUser, SlowGroup, func(client *kgo.Client) {
 		client.PollRecords(ctx, slowRate)
 		_ = sleep.For(ctx, time.Second) // read sees that ctx has ended
 	})
@@ -32,8 +32,8 @@ func (d *Demo) runSlow(ctx context.Context) error {
 
 // read joins a group, and polls both topics until ctx ends. What a poll cannot fetch, the client
 // tries again by itself.
-func (d *Demo) read(ctx context.Context, group string, poll func(*kgo.Client)) error {
-	client, err := d.client(ctx, group, kgo.ConsumerGroup(group), kgo.ConsumeTopics(LogTopic, OrdersTopic), kgo.AutoCommitInterval(time.Second))
+func (d *Demo) read(ctx context.Context, user, group string, poll func(*kgo.Client)) error {
+	client, err := d.client(ctx, user, group, kgo.ConsumerGroup(group), kgo.ConsumeTopics(LogTopic, OrdersTopic), kgo.AutoCommitInterval(time.Second))
 	if err != nil {
 		return err
 	}

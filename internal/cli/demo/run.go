@@ -35,6 +35,7 @@ func (d *Demo) Run(ctx context.Context, in io.Reader, tell func(sentence string)
 	all.Go(func() error { return d.runShop(ctx) })
 	all.Go(func() error { return d.runFast(ctx) })
 	all.Go(func() error { return d.runSlow(ctx) })
+	all.Go(func() error { return d.runMailer(ctx) })
 	all.Go(func() error { return d.steer(ctx, typed, tell) })
 	return all.Wait()
 }
@@ -42,7 +43,7 @@ func (d *Demo) Run(ctx context.Context, in io.Reader, tell func(sentence string)
 // steer stops and starts nodes as somebody types, and watches the cluster. No other goroutine of
 // Run touches the nodes.
 func (d *Demo) steer(ctx context.Context, typed <-chan string, tell func(string)) error {
-	w, err := d.watch(tell)
+	w, err := d.watch(ctx, tell)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ type source struct {
 // runShop writes until ctx ends. Like a careful producer it waits until each write is acknowledged,
 // so it stands still while the cluster cannot take records.
 func (d *Demo) runShop(ctx context.Context) error {
-	client, err := d.client(ctx, "shop")
+	client, err := d.client(ctx, shopUser, "web-shop")
 	if err != nil {
 		return err
 	}
@@ -88,8 +88,12 @@ func (d *Demo) runShop(ctx context.Context) error {
 		for range shopLines {
 			records = append(records, s.visit(time.Now()))
 		}
+		known := s.lastID
 		for range shopChanges {
 			records = append(records, s.change(time.Now())...)
+		}
+		if s.lastID > known {
+			records = append(records, mail(s.lastID))
 		}
 		payment, err := d.payment(s.lastID, time.Now())
 		if err != nil {

@@ -31,7 +31,7 @@ func (d *Demo) createTable(ctx context.Context) error {
 	const timeout = 30 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	client, err := d.client(ctx, "demo", admin.ClientOptions(ottla.Version)...)
+	client, err := d.client(ctx, shopUser, "demo", admin.ClientOptions(ottla.Version)...)
 	if err != nil {
 		return err
 	}

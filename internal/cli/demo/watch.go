@@ -25,18 +25,22 @@ type watcher struct {
 	leaders  string
 	problems []health.Problem
 	lag      int64 // of the slow group
+
+	groupsDue time.Time
 }
 
 const (
 	lookEvery = time.Second
+	// groupsEvery is longer: to describe groups takes more requests than the shop sends.
+	groupsEvery = 5 * time.Second
 	// firstLag is how many records the slow group is behind when that is told first. Then it is
 	// told whenever it has doubled.
 	firstLag = 50
 )
 
 // watch returns a watcher. The caller closes it.
-func (d *Demo) watch(tell func(string)) (*watcher, error) {
-	client, err := kgo.NewClient(append(admin.ClientOptions(ottla.Version), d.seeds(), kgo.MetadataMinAge(lookEvery/2))...)
+func (d *Demo) watch(ctx context.Context, tell func(string)) (*watcher, error) {
+	client, err := d.client(ctx, monitorUser, "health-check", append(admin.ClientOptions(ottla.Version), kgo.MetadataMinAge(lookEvery/2))...)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +61,10 @@ func (w *watcher) look(ctx context.Context) {
 	if h, err := w.cluster.Health(ctx); err == nil {
 		w.tellProblems(h.Problems)
 	}
+	if time.Now().Before(w.groupsDue) {
+		return
+	}
+	w.groupsDue = time.Now().Add(groupsEvery)
 	groups, err := w.cluster.DescribeGroups(ctx, []kadm.ListedGroup{{Group: FastGroup}, {Group: SlowGroup}})
 	if err != nil || len(groups) < 2 {
 		return
