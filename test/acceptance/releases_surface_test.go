@@ -134,6 +134,7 @@ func readIfThere(t *testing.T, path string) (text string, ok bool) {
 
 var (
 	helpCommand = regexp.MustCompile(`(?m)^  (\S+)`)
+	helpHeading = regexp.MustCompile(`\n\n([A-Z][\w ]+):\n`)
 	helpFlag    = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w.-]+)( \S)?`)
 	helpFormats = regexp.MustCompile(`(?:output format|form of the result): ([\w, -]+?) \(default`)
 )
@@ -143,6 +144,16 @@ func helpSection(help, heading string) string {
 	_, rest, _ := strings.Cut(help, "\n"+heading+":\n")
 	section, _, _ := strings.Cut(rest, "\n\n")
 	return section
+}
+
+// commandSections returns the lists of subcommands. Those of the root are headed by tasks.
+func commandSections(help string) (lists string) {
+	for _, heading := range helpHeading.FindAllStringSubmatch(help, -1) {
+		if !slices.Contains([]string{"Usage", "Aliases", "Examples", "Flags", "Global Flags"}, heading[1]) {
+			lists += helpSection(help, heading[1]) + "\n"
+		}
+	}
+	return lists
 }
 
 // addCommand adds a command and all below it, with their aliases, flags and JSON fields, as --help
@@ -172,7 +183,10 @@ func (s surface) addCommand(t *testing.T, run func(args ...string) string, path 
 			s.addSchema("json "+name+" $", &schema)
 		}
 	}
-	for _, c := range helpCommand.FindAllStringSubmatch(helpSection(help, "Available Commands"), -1) {
+	if !strings.Contains(helpSection(help, "Usage"), "[command]") {
+		return
+	}
+	for _, c := range helpCommand.FindAllStringSubmatch(commandSections(help), -1) {
 		s.addCommand(t, run, with(c[1])...)
 	}
 }

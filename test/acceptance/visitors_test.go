@@ -77,7 +77,7 @@ func TestRightsOfVisitors(t *testing.T) {
 		return words(resp.StatusCode)
 	}
 	await(t, "200", func() string { return status("node", "POST /api/v1/topics", `{"name":"t"}`) })
-	if !strings.Contains(log.String(), "request=/api/v1/topics user=node") {
+	if !strings.Contains(log.String(), "principal=User:node address=127.0.0.1 clientId=ottla-console action=create resourceType=topic resource=t ") {
 		t.Errorf("the log does not say who has created a topic:\n%s", log)
 	}
 	equal(t, "metrics without rights", status("alice", "GET /metrics", ""), "403")
