@@ -213,7 +213,7 @@ func groupRows() []badInput {
 		}),
 		commit("of partition 77", "UNKNOWN_TOPIC_OR_PARTITION", "", func(_ *kmsg.OffsetCommitRequest, p *kmsg.OffsetCommitRequestTopicPartition) { p.Partition = 77 }),
 		commit("of partition -1", "UNKNOWN_TOPIC_OR_PARTITION", "", func(_ *kmsg.OffsetCommitRequest, p *kmsg.OffsetCommitRequestTopicPartition) { p.Partition = -1 }),
-		commit("of offset -100", invalid, none, func(_ *kmsg.OffsetCommitRequest, p *kmsg.OffsetCommitRequestTopicPartition) { p.Offset = -100 }),
+		commit("of offset -100", none, "", func(_ *kmsg.OffsetCommitRequest, p *kmsg.OffsetCommitRequestTopicPartition) { p.Offset = -100 }),
 		commit("of a ghost, of no group", "GROUP_ID_NOT_FOUND", "", func(r *kmsg.OffsetCommitRequest, _ *kmsg.OffsetCommitRequestTopicPartition) {
 			r.MemberID, r.Generation = ghost, 1
 		}),

@@ -16,7 +16,7 @@ import (
 )
 
 // TestTransactions tells the stories in testdata/transactions to a broker. Apache Kafka gives the
-// same answers, but for those behind "ottla:"; run with -rewrite against it to see them.
+// same answers, except to the commands with only=ottla, which it is not sent.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	g := underTest(t, ottla.Config{})
@@ -24,7 +24,9 @@ func TestTransactions(t *testing.T) {
 		s := &txnStory{t: t, wire: dial(t, g.addr), suffix: topicName("", 0), producers: map[string]*txnProducer{}, letters: map[int64]string{}}
 		s.createTopics(newTopic("t"+s.suffix), newTopic("u"+s.suffix))
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			s.t = t
+			if s.t = t; g.apache && arg(d, "only", "") == "ottla" {
+				return d.Expected
+			}
 			return s.command(d) + "\n"
 		})
 	})
