@@ -144,6 +144,16 @@ var systemMutants = []mutant{
 		new: "return true ||",
 	},
 	{
+		name: "a new leader takes every producer for one of another cluster", file: "internal/replica/producer_ids.go",
+		old: "return next > 0 &&",
+		new: "return false &&",
+	},
+	{
+		name: "a coordinator takes its own word for a confirmation", file: "internal/broker/hosting/internal_log.go",
+		old: "case errors.Is(err, errTooFewInSync) && !l.cluster.MayBeStale():",
+		new: "case err != nil:",
+	},
+	{
 		name: "a former leader calls an offset out of range", file: "internal/broker/confirm_leader.go",
 		old: "if err := asking.Wait(); err != nil {",
 		new: "if err := asking.Wait(); err != nil && false {",

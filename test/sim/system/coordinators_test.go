@@ -1,12 +1,16 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol/records"
 )
 
 // A coordinator that was replaced must not respond from its memory. These checks hold that.
@@ -32,35 +36,59 @@ func (p *transactor) checkValid(txn *openTransaction, err error) {
 	}
 }
 
-// standBy has one client commit offsets of partition 0 of a topic, and asks each broker for them,
-// as a consumer does that has found its coordinator long ago. Each broker also gets the heartbeats
-// of members that have just joined a group, wherever that is. It must not call them unknown.
+func drawStandBy(d *draw) string {
+	return fmt.Sprintf("topic=%s for=%v every=%s", d.topicName(), d.length, pick(d, "1s", "5s"))
+}
+
+// standBy commits an offset of partition 0 of a topic "every" so often, and has a member join a new
+// group. It then asks each broker for the offset and sends it the member's heartbeat, as clients do
+// that have found their coordinator long ago.
+//
+// A replaced coordinator responds to nothing after a record that it cannot replicate. So standBy
+// writes only to the newest leader, and leaves no member whose session could end.
 func standBy(r *run, s step) {
 	active, t := r.newClient(), r.topic(s.text("topic"))
 	defer active.close()
 	o := r.history.newGroupOffset(fmt.Sprint("group-", active.number), t.partition(0))
+	r.during(s, s.duration("every"), func() bool {
+		active.coordinators[o.group] = r.newestGroupCoordinator()
+		if active.seek(o) != nil {
+			return false
+		}
+		m, joined := r.newLoneMember(s, t), time.Now()
+		defer m.close()
+		m.coordinators[m.group.name] = active.coordinators[o.group]
+		if m.consumerHeartbeat() != nil {
+			return true
+		}
+		r.atEachBroker(func(c *client, broker int32) {
+			c.checkMemberKnown(broker, m, joined)
+			c.coordinators[o.group] = broker
+			_, _ = o.fetch(c) // which checks the offset
+		})
+		_ = m.leave() // else its session ends
+		return true
+	})
+}
+
+// atEachBroker calls ask for all brokers at once, each time with a new client.
+func (r *run) atEachBroker(ask func(c *client, broker int32)) {
 	var clients sync.WaitGroup
-	defer clients.Wait()
 	for _, m := range r.machines[:r.brokers] {
 		clients.Go(func() {
 			c := r.newClient()
 			defer c.close()
-			r.during(s, 500*time.Millisecond, func() bool {
-				c.coordinators[o.group] = m.id
-				_, _ = o.fetch(c) // which checks the offset
-				return !r.history.isDeleted(o.partition)
-			})
-		})
-		clients.Go(func() {
-			r.during(s, time.Second, func() bool {
-				member := r.newLoneMember(s, t)
-				defer member.close()
-				member.visit(m.id)
-				return true
-			})
+			ask(c, m.id)
 		})
 	}
-	r.during(s, 500*time.Millisecond, func() bool { return active.seek(o) == nil })
+	clients.Wait()
+}
+
+// newestGroupCoordinator returns the leader of the offsets topic with the highest epoch that any
+// broker knows.
+func (r *run) newestGroupCoordinator() int32 {
+	r.atEachBroker(func(c *client, broker int32) { _, _ = c.metadata(broker) }) // the history keeps it
+	return r.leaderOf(records.GroupTopic).id
 }
 
 // newLoneMember returns a member of a new group that subscribes to a topic.
@@ -71,16 +99,13 @@ func (r *run) newLoneMember(s step, t *topic) *member {
 	return m
 }
 
-// visit joins the group, and sends the next heartbeat to a given broker.
-func (m *member) visit(broker int32) {
-	began := time.Now()
-	if m.consumerHeartbeat() != nil {
-		return
-	}
-	m.coordinators[m.group.name] = broker
-	err := m.consumerHeartbeat()
-	if isRefusal(err) && time.Since(began) < memberSession && m.net.stray == nil && !m.history.isBeyondBudget() {
-		m.fail("fatal", "node %d refuses the heartbeat of a member that has just joined %s: %v", broker, m.group.name, err)
+// checkMemberKnown sends a broker the heartbeat of a member that began to join at some time, and
+// fails the run if that is refused within the member's session.
+func (c *client) checkMemberKnown(broker int32, m *member, joined time.Time) {
+	_, err := call[kmsg.Response](c, broker, &kmsg.ConsumerGroupHeartbeatRequest{Group: m.group.name, MemberID: m.id, MemberEpoch: m.epoch, RebalanceTimeoutMillis: -1})
+	isUnknown := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.GroupIDNotFound)
+	if isUnknown && time.Since(joined) < memberSession && !c.history.isBeyondBudget() {
+		c.fail("fatal", "a member that has just joined %s is refused: %v", m.group.name, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/protocol/records"
 )
 
 // Each fault lasts for its argument "for", and concerns the machines that "node" names.
@@ -121,6 +122,9 @@ func pause(r *run, s step) {
 func drawCut(d *draw) string {
 	if d.chance(45) { // a leader that is replaced, and does not know
 		node := cmp.Or(when(d.registry && d.chance(50), "registry"), "leader:"+d.topicName())
+		if slices.ContainsFunc(d.steps, func(s step) bool { return s.verb == "stand-by" }) && d.chance(50) {
+			node = "internal:" + records.GroupTopic
+		}
 		return fmt.Sprintf("node=%s for=%v from=all", node, d.between(4*time.Second, 14*time.Second))
 	}
 	return drawNodeFault(d) + " from=" + pick(d, "all", "controllers", "brokers", d.node()) + pick(d, "", " way=in", " way=out")

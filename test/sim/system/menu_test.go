@@ -49,7 +49,7 @@ var menu = []operation{
 	{"share", clientOp, 1, "topic for pin rewind remove", drawShare, share},
 	{"failing-jobs", clientOp, 1, "topic for closed", drawConsume, failJobs},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
-	{"stand-by", clientOp, 1, "topic for", drawConsume, standBy},
+	{"stand-by", clientOp, 2, "topic for every", drawStandBy, standBy},
 	{"expect-groups-start", clientOp, 0, "topic for join", nil, expectGroupsStart},
 	{"group", clientOp, 1, "topic also for protocol static", drawGroup, consumeInGroup},
 	{"trim", clientOp, 2, "topic keep for", drawTrim, trim},
