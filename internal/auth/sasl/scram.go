@@ -60,9 +60,10 @@ func hash(mechanism string) scram.HashGeneratorFcn {
 // A scramExchange is one login.
 type scramExchange struct {
 	*Scram
-	talk *scram.ServerConversation // nil before the first message
-	who  Identity
-	fake bool // there is no such user or token: the login cannot succeed
+	talk  *scram.ServerConversation // nil before the first message
+	nonce string                    // of the server's first message
+	who   Identity
+	fake  bool // there is no such user or token: the login cannot succeed
 }
 
 // Step implements [Exchange].
@@ -77,16 +78,39 @@ func (e *scramExchange) Step(_ context.Context, message []byte) ([]byte, *Identi
 	}
 	answer, err := e.talk.Step(string(message))
 	switch {
+	case err != nil && e.prefixesNonce(string(message)):
+		return nil, nil, &DeniedError{Told: "Authentication failed: " + wrongNonce, Why: wrongNonce}
 	case err != nil:
 		return nil, nil, &DeniedError{Why: err.Error()}
 	case e.talk.AuthzID() != "" && e.talk.AuthzID() != e.talk.Username():
 		return nil, nil, &DeniedError{Told: differentID, Why: "the client wants to act for another user"}
 	case !e.talk.Done():
+		e.nonce = nonceOf(answer)
 		return []byte(answer), nil, nil
 	case !e.talk.Valid() || e.fake:
 		return nil, nil, &DeniedError{Why: "the user or the password is wrong"}
 	}
 	return []byte(answer), &e.who, nil
+}
+
+const wrongNonce = "the client's SCRAM nonce violates RFC 5802; update the client to librdkafka 2.6.1 or later, or use PLAIN"
+
+// prefixesNonce reports whether a client's final message has something before the server's nonce.
+// librdkafka before 2.6.1 repeats its own nonce there, which Apache Kafka refuses since 4.0. That
+// reveals nothing about the user or the password.
+func (e *scramExchange) prefixesNonce(final string) bool {
+	prefix, ok := strings.CutSuffix(nonceOf(final), e.nonce)
+	return ok && prefix != "" && e.nonce != ""
+}
+
+// nonceOf returns the attribute r of a message, or "".
+func nonceOf(message string) string {
+	for field := range strings.SplitSeq(message, ",") {
+		if nonce, ok := strings.CutPrefix(field, "r="); ok {
+			return nonce
+		}
+	}
+	return ""
 }
 
 // asksForToken reports whether a client's first message says that its user is the id of a
