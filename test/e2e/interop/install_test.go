@@ -63,32 +63,24 @@ func install(ctx context.Context, scratch string) (err error) {
 	if *javaOnly {
 		return nil
 	}
-	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "python3-venv", "strace"); err != nil {
+	if err := testenv.Debian(ctx, "kcat", "nodejs", "npm", "strace"); err != nil {
 		return err
 	}
-	if venv, err = pipInstall(ctx, "interop-python", "python"); err != nil {
+	if venv, err = testenv.Pip(ctx, "interop-python", "python/requirements.txt"); err != nil {
 		return err
 	}
 	modules, err = npmInstall(ctx, "interop-node", "node")
 	return err
 }
 
-// pipInstall returns the folder name of the cache, a virtual environment with a project's
-// requirements.txt.
-func pipInstall(ctx context.Context, name, project string) (string, error) {
-	requirements := filepath.Join(project, "requirements.txt")
-	return from(name, requirements, func(dir string) error {
-		if err := testenv.Run(exec.CommandContext(ctx, "python3", "-m", "venv", dir)); err != nil {
-			return err
-		}
-		return testenv.Run(exec.CommandContext(ctx, filepath.Join(dir, "bin", "pip"), "install", "-q", "--no-compile", "-r", requirements))
-	})
-}
-
 // npmInstall returns the folder name of the cache, with the dependencies of a project's
 // package.json.
 func npmInstall(ctx context.Context, name, project string) (string, error) {
-	return from(name, filepath.Join(project, "package.json"), func(dir string) error {
+	source, err := os.ReadFile(filepath.Join(project, "package.json"))
+	if err != nil {
+		return "", err
+	}
+	return testenv.Dir(name, source, func(dir string) error {
 		if err := os.CopyFS(dir, os.DirFS(project)); err != nil {
 			return err
 		}
@@ -96,13 +88,4 @@ func npmInstall(ctx context.Context, name, project string) (string, error) {
 		npm.Dir = dir
 		return testenv.Run(npm)
 	})
-}
-
-// from returns the folder name of the cache, filled once for each content of a file.
-func from(name, file string, fill func(dir string) error) (string, error) {
-	source, err := os.ReadFile(file)
-	if err != nil {
-		return "", err
-	}
-	return testenv.Dir(name, source, fill)
 }

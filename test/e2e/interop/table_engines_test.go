@@ -28,10 +28,7 @@ type engines struct {
 // endpoint on the loopback address, so that none falls back to Amazon's.
 func startEngines(t *testing.T) *engines {
 	t.Helper()
-	if err := testenv.Debian(t.Context(), "python3-venv"); err != nil {
-		t.Fatal(err)
-	}
-	env, err := pipInstall(t.Context(), "table-readers", "pipelines/table-readers")
+	env, err := testenv.Pip(t.Context(), "table-readers", "pipelines/table-readers/requirements.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
