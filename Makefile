@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop ecosystem registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -91,6 +91,9 @@ third-party: ## only installs what interop and conformance need; they do that th
 interop: ## Java, Python, Node and kcat against the built binary; a directory handed to Apache and back; a cluster likewise, while clients go on
 	go -C test/e2e test -count=1 -tags interop -timeout 30m -v ./interop
 	go test -count=1 -tags chaos -timeout 30m -v -run TestMigration ./test/chaos
+
+ecosystem: ## by hand, as root, with micromamba: Spring Boot, OpenTofu, Quarkus's web UI, rsyslog, syslog-ng and ClickHouse on a secured cluster of three. RUN=regexp picks tools
+	go test -count=1 -tags ecosystem -timeout 30m -v -run 'TestTools/$(RUN)' ./test/ecosystem
 
 registry: ## the schema registry with the clients of `make interop`, and with the end-to-end tests of Confluent's JavaScript client
 	go -C test/e2e test -count=1 -tags 'interop registry' -timeout 30m -run 'TestSchemaRegistry|TestConfluentJavaScript' -v ./interop

@@ -1,0 +1,11 @@
+<clickhouse>
+  <kafka>
+    <security_protocol>sasl_ssl</security_protocol>
+    <ssl_ca_location>{{.CA}}</ssl_ca_location>
+    <sasl_mechanism>PLAIN</sasl_mechanism>
+    <sasl_username>{{.User}}</sasl_username>
+    <sasl_password>{{.Password}}</sasl_password>
+  </kafka>
+  <send_crash_reports><enabled>false</enabled></send_crash_reports>
+  <logger><console>true</console></logger>
+</clickhouse>
