@@ -103,7 +103,7 @@ func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
 			for _, p := range a.problems {
 				if p.OfNode || !told {
 					h.Problems = append(h.Problems, p)
-				} else if p.What == health.TieringUnprotected { // the first broker may be one that does not know it
+				} else if p.What == health.TieringUnprotected || p.What == health.GroupACLsIgnored { // the first broker may be one that does not know it
 					h.add([]health.Problem{p})
 				}
 			}

@@ -193,7 +193,7 @@ var mechanismKeys = []string{
 // Java's threads and classes.
 func perListener(key string) bool {
 	return key == "max.connections" || key == "max.connection.creation.rate" || key == "connections.max.reauth.ms" || strings.HasPrefix(key, "sasl.") ||
-		strings.HasPrefix(key, "ssl.")
+		strings.HasPrefix(key, "ssl.") || key == "ottla.oauthbearer.groups.claim"
 }
 
 // stateOf returns the state of a key under the name that was set, and the reason. A key

@@ -68,7 +68,11 @@ func (c *cluster) delegate(requester kmsg.Requestor, owner string) kmsg.Requesto
 func TestGroupsOfClients(t *testing.T) {
 	t.Parallel()
 	p := startProvider(t)
-	c := startCluster(t, 2, p.issuer, map[string]string{"super.users": "User:ANONYMOUS;User:root"})
+	c := startCluster(t, 2, p.issuer, map[string]string{"super.users": "User:ANONYMOUS;User:root",
+		"ottla.oauthbearer.groups.claim": "", "listener.name.apps.ottla.oauthbearer.groups.claim": "groups"})
+	if c.log.has("cannot be set per listener") {
+		t.Error("the listener's claim is called ignored")
+	}
 	c.fillShop()
 	for _, test := range []struct {
 		user             object
