@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"time"
 
 	"ottla/internal/audit"
 )
@@ -18,7 +19,7 @@ func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(te
 
 func appendLine(dst []byte, e *audit.Entry) []byte {
 	text, err := json.Marshal(e)
-	if err != nil { // only a year beyond 9999 could cause it
+	if err != nil { // only a time that is not plausible could cause it
 		panic(fmt.Sprintf("trail: encode an entry: %v", err))
 	}
 	return fmt.Appendf(dst, "%s %s\n", checksum(text), text)
@@ -41,11 +42,15 @@ func decode(lines []byte) (items []*item, corrupt int) {
 		}
 		it := &item{bytes: int64(len(line))}
 		sum, text, _ := bytes.Cut(content, []byte(" "))
-		if string(sum) != checksum(text) || json.Unmarshal(text, &it.Entry) != nil {
+		if string(sum) != checksum(text) || json.Unmarshal(text, &it.Entry) != nil || !isPlausible(it.Time) {
 			corrupt++
 			continue
 		}
+		it.Time = it.Time.UTC()
 		items = append(items, it)
 	}
 	return items, corrupt
 }
+
+// isPlausible reports whether a time fits an id, and can be encoded again.
+func isPlausible(t time.Time) bool { return time.Unix(0, t.UnixNano()).Equal(t) }

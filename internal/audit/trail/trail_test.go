@@ -194,6 +194,18 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
+func TestReceiveOddTimes(t *testing.T) {
+	tr := open(1, newDisk(t))
+	for at, isValid := range map[string]bool{"2027-01-01T00:00:00+24:00": true, "9999-12-31T23:59:59-10:00": false, "yesterday": false} {
+		text := fmt.Appendf(nil, `{"time":%q,"resource":"a"}`, at)
+		if err := tr.Receive(fmt.Appendf(nil, "%s %s\n", checksum(text), text)); err == nil != isValid {
+			t.Errorf("%s: %v", at, err)
+		}
+	}
+	must(t, tr.Flush())
+	expect(t, tr, audit.Filter{}, "a")
+}
+
 // TestFailingDisk fails each file operation in turn. The failure is reported, no entry is lost, and
 // a file that could not be read is not replaced.
 func TestFailingDisk(t *testing.T) {
