@@ -36,6 +36,7 @@ var clusterIncidents = []incident{
 	{"table-stores", []string{"data-tables/ottla/beside-*", "lake/ottla/shared-*", "lake/ottla-table-clusters/*"},
 		writeTableStores, checks{"both tables continue": checkTableStores}},
 	{"owners", nil, writeOwners, checks{"memory counts for the creator": checkOwners}},
+	{"audit-trail", []string{"data/ottla-audit"}, writeAuditTrail, checks{"the entries stay": checkAuditTrail}},
 }
 
 func (s site) tiered() site {

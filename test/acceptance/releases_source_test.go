@@ -164,7 +164,7 @@ func (s surface) addAPIFields(console *packages.Package) {
 				continue
 			}
 			for _, arg := range handler.Args {
-				if method, ok := console.TypesInfo.TypeOf(arg).(*types.Signature); ok {
+				if method, ok := console.TypesInfo.TypeOf(arg).Underlying().(*types.Signature); ok {
 					for p := range method.Params().Variables() {
 						s.addJSONFields("json "+path+" request $", p.Type(), nil)
 					}
