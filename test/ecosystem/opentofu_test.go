@@ -36,7 +36,9 @@ func testOpenTofu(t *testing.T, c *cluster) {
 	must(t, os.WriteFile(filepath.Join(dir, ".tofurc"), override, 0o600))
 	tofu := func(line string) {
 		t.Helper()
-		cmd := exec.Command(filepath.Join(bin, "tofu"), append(strings.Fields(line), "-no-color", "-input=false")...)
+		// Resources in parallel race for a connection in the provider's sarama 1.46: Broker.Open
+		// marks it as open before it takes the lock, and others fail with "broker not connected".
+		cmd := exec.Command(filepath.Join(bin, "tofu"), append(strings.Fields(line), "-no-color", "-input=false", "-parallelism=1")...)
 		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "CHECKPOINT_DISABLE=1", "AWS_EC2_METADATA_DISABLED=true"}
 		_, err := run(cmd)
 		must(t, err)
