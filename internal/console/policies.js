@@ -10,7 +10,7 @@ function policiesPage({ answer: said, all, policies, quotas }) {
   return [
     title('Policies'), answer(said),
     section('Rules for topics', 'for each property, the longest prefix governs', policies.length ? table('policies', 'Rules for topics', [
-      ['Topics', p => p.prefix ? `${p.prefix}…` : 'all'], ['Property', p => h('code', p.property), { wide: true }], ['Allowed', p => h('code', p.text)],
+      ['Prefix', p => p.prefix ? h('code', p.prefix) : 'all topics'], ['Property', p => h('code', p.property), { wide: true }], ['Allowed', p => h('code', p.text)],
       ['Violations', p => p.violations ? count(p.violations.length) : h('span.quiet', 'none'), { num: true }],
     ], policies, { key: p => `${p.prefix} ${p.property}`, limit: maxRows, className: 'list.stack' })
       : h('p.empty', may('ALTER_CONFIGS') ? ['Set one: ', command('ottla policy set retention.ms=..30d')] : 'There are none.')),
