@@ -28,10 +28,11 @@ type Reader struct {
 
 // Read returns the typed value of a tree. It checks only that values fit their types, and skips
 // undeclared members.
-func (r *Reader) Read(p *Plan, j *fastjson.Value, a *typed.Arena) (typed.Value, error) {
+func (r *Reader) Read(p *Plan, j *fastjson.Value, a *typed.Arena) (v typed.Value, _ error) {
 	r.quota, r.keep = a.Quota(), false
 	defer r.release()
-	return r.read(p, j)
+	err := r.read(p, j, &v)
+	return v, err
 }
 
 // ReadAll is like Read, but loses nothing. A part of the tree that does not fit its type is null in
@@ -42,7 +43,7 @@ func (r *Reader) Read(p *Plan, j *fastjson.Value, a *typed.Arena) (typed.Value, 
 func (r *Reader) ReadAll(p *Plan, j *fastjson.Value, a *typed.Arena) (v, rest typed.Value, err error) {
 	r.quota, r.keep, r.rest = a.Quota(), true, r.rest[:0]
 	defer r.release()
-	if v, err = r.read(p, j); err == nil && len(r.rest) > 0 {
+	if err = r.read(p, j, &v); err == nil && len(r.rest) > 0 {
 		rest = typed.BytesValue(a.Copy(r.rest))
 	}
 	return v, rest, err
@@ -51,51 +52,57 @@ func (r *Reader) ReadAll(p *Plan, j *fastjson.Value, a *typed.Arena) (v, rest ty
 // release lets a Reader in a pool keep no arena alive.
 func (r *Reader) release() { r.quota = typed.Quota{} }
 
-func (r *Reader) read(p *Plan, j *fastjson.Value) (v typed.Value, err error) {
+// read sets v, which is null at first. Returning a Value would take a third more time.
+func (r *Reader) read(p *Plan, j *fastjson.Value, v *typed.Value) (err error) {
 	if r.quota.Exceeded() {
-		return v, typed.ErrTooLarge
+		return typed.ErrTooLarge
 	}
 	if p.asJSON {
-		return r.json(j)
+		*v, err = r.json(j)
+		return err
 	}
 	switch t := j.Type(); {
 	case t == fastjson.TypeNull:
-		return v, nil
+		return nil
+	case t == fastjson.TypeString && p.base == typed.String:
+		v.Valid, v.Bytes = true, r.quota.Copy(j.GetStringBytes())
 	case t == fastjson.TypeString:
-		v, err = r.fromString(p, j.GetStringBytes())
+		*v, err = r.fromString(p, j.GetStringBytes())
 	case t == fastjson.TypeNumber && p.decimal:
-		return typed.ParseDecimal(r.text(j), p.typ, r.quota.Arena)
+		*v, err = typed.ParseDecimal(r.text(j), p.typ, r.quota.Arena)
+		return err
 	case t == fastjson.TypeNumber:
-		v, err = p.fromNumber(r.text(j))
+		v.Valid = true
+		v.Int, err = p.fromNumber(r.text(j))
 	case p.base == typed.Bool && (t == fastjson.TypeTrue || t == fastjson.TypeFalse):
-		v = typed.BoolValue(t == fastjson.TypeTrue)
+		*v = typed.BoolValue(t == fastjson.TypeTrue)
 	case p.base == typed.Struct && t == fastjson.TypeObject:
-		v, err = r.members(p, j.GetObject())
+		*v, err = r.members(p, j.GetObject())
 	case p.base == typed.Map && t == fastjson.TypeObject && p.parts[0].base == typed.String:
-		v, err = r.entries(p, j.GetObject())
+		*v, err = r.entries(p, j.GetObject())
 	case (p.base == typed.List || p.base == typed.Map && p.parts[0].base != typed.String) && t == fastjson.TypeArray:
-		v, err = r.items(p, j)
+		*v, err = r.items(p, j)
 	case p.orJSON && (t == fastjson.TypeObject || t == fastjson.TypeArray):
 		r.scratch = appendJSON(r.scratch[:0], j)
-		v = typed.BytesValue(r.quota.Copy(r.scratch))
+		*v = typed.BytesValue(r.quota.Copy(r.scratch))
 	default:
 		err = p.misfit(t)
 	}
-	if err != nil || p.convert == nil {
-		return v, err
+	if err == nil && p.convert != nil {
+		*v, err = p.convert(*v, r.quota.Arena)
 	}
-	return p.convert(v, r.quota.Arena)
+	return err
 }
 
 // part is read for a part of a nested value, which may go to the rest.
-func (r *Reader) part(p *Plan, j *fastjson.Value) (typed.Value, error) {
+func (r *Reader) part(p *Plan, j *fastjson.Value, v *typed.Value) error {
 	mark := len(r.rest)
-	v, err := r.read(p, j)
+	err := r.read(p, j, v)
 	if err == nil || !r.keep || errors.Is(err, typed.ErrTooLarge) {
-		return v, err
+		return err
 	}
-	r.rest = appendJSON(r.rest[:mark], j)
-	return typed.Value{}, nil
+	*v, r.rest = typed.Value{}, appendJSON(r.rest[:mark], j)
+	return nil
 }
 
 // nameRest makes a member of what was added to the rest since mark.
@@ -129,36 +136,35 @@ func (r *Reader) json(j *fastjson.Value) (typed.Value, error) {
 
 func (r *Reader) fromString(p *Plan, s []byte) (typed.Value, error) {
 	switch p.base {
-	case typed.String:
-		return typed.BytesValue(r.quota.Copy(s)), nil
 	case typed.Binary:
 		b, err := base64.StdEncoding.AppendDecode(r.quota.Bytes(len(s))[:0], s)
 		return typed.BytesValue(b), err
 	case typed.Float, typed.Double:
 		if string(s) == "NaN" || string(s) == "Infinity" || string(s) == "-Infinity" { // as Jackson writes them
-			return p.fromNumber(s)
+			bits, err := p.fromNumber(s)
+			return typed.IntValue(bits), err
 		}
 	}
 	return typed.Value{}, p.misfit(fastjson.TypeString)
 }
 
-// fromNumber does not use fastjson's conversions, which do not round correctly.
-func (p *Plan) fromNumber(text []byte) (typed.Value, error) {
+// fromNumber returns [typed.Value.Int]. fastjson's conversions do not round correctly.
+func (p *Plan) fromNumber(text []byte) (int64, error) {
 	switch p.base {
 	case typed.Int, typed.Long:
 		if n, ok := typed.ParseLong(text); ok && (p.base == typed.Long || n == int64(int32(n))) {
-			return typed.IntValue(n), nil
+			return n, nil
 		}
 	case typed.Float:
 		if f, err := strconv.ParseFloat(string(text), 32); err == nil {
-			return typed.FloatValue(f), nil
+			return typed.FloatValue(f).Int, nil
 		}
 	case typed.Double:
 		if f, err := strconv.ParseFloat(string(text), 64); err == nil && (!p.exact || keepsDigits(f, text)) {
-			return typed.FloatValue(f), nil
+			return typed.FloatValue(f).Int, nil
 		}
 	}
-	return typed.Value{}, p.misfit(fastjson.TypeNumber)
+	return 0, p.misfit(fastjson.TypeNumber)
 }
 
 // keepsDigits reports whether f, which was parsed from text, prints with the same digits: in its
@@ -204,7 +210,10 @@ func (r *Reader) members(p *Plan, o *fastjson.Object) (_ typed.Value, err error)
 		switch {
 		case err != nil:
 		case declared && (!r.keep || !items[i].Valid): // An object can repeat a name.
-			if items[i], err = r.part(p.parts[i], j); err != nil {
+			if items[i].Valid {
+				items[i] = typed.Value{}
+			}
+			if err = r.part(p.parts[i], j, &items[i]); err != nil {
 				err = errorAt(fmt.Sprintf("%.200s", name), err)
 			}
 			next = i + 1
@@ -236,7 +245,7 @@ func (r *Reader) entries(p *Plan, o *fastjson.Object) (_ typed.Value, err error)
 			pair[0], err = p.parts[0].convert(pair[0], r.quota.Arena)
 		}
 		if err == nil {
-			pair[1], err = r.part(p.parts[1], j)
+			err = r.part(p.parts[1], j, &pair[1])
 		}
 		if pair = pair[2:]; err != nil {
 			err = errorAt(fmt.Sprintf("[%.200q]", key), err)
@@ -259,9 +268,9 @@ func (r *Reader) items(p *Plan, j *fastjson.Value) (_ typed.Value, err error) {
 	}
 	for i, item := range array {
 		if p.base == typed.List {
-			items[i], err = r.part(p.parts[0], item)
+			err = r.part(p.parts[0], item, &items[i])
 		} else {
-			items[2*i], items[2*i+1], err = r.pair(p, item.GetArray())
+			err = r.pair(p, item.GetArray(), items[2*i:])
 		}
 		if err != nil {
 			return typed.Value{}, errorAt(fmt.Sprintf("[%d]", i), err)
@@ -276,14 +285,14 @@ func (r *Reader) items(p *Plan, j *fastjson.Value) (_ typed.Value, err error) {
 	return typed.ItemsValue(items), nil
 }
 
-func (r *Reader) pair(p *Plan, pair []*fastjson.Value) (key, value typed.Value, err error) {
+func (r *Reader) pair(p *Plan, pair []*fastjson.Value, into []typed.Value) error {
 	if len(pair) != 2 || pair[0].Type() == fastjson.TypeNull {
-		return key, value, errors.New("the entry of a map is not a key and a value")
+		return errors.New("the entry of a map is not a key and a value")
 	}
-	if key, err = r.read(p.parts[0], pair[0]); err == nil {
-		value, err = r.part(p.parts[1], pair[1])
+	if err := r.read(p.parts[0], pair[0], &into[0]); err != nil {
+		return err
 	}
-	return key, value, err
+	return r.part(p.parts[1], pair[1], &into[1])
 }
 
 // errorAt prepends a step to the path of an error.
