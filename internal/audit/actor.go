@@ -24,11 +24,15 @@ const (
 	atAddress = " at "
 )
 
+// maxClientIDBytes is the longest client id that franz-go accepts.
+const maxClientIDBytes = 256
+
 // ClientIDFor returns the client id by which the console names the person for whom it makes a
 // change. The console authenticates as its node. Unlike a tagged field, a client id fits every API,
-// and every broker passes it on to the controller.
+// and every broker passes it on to the controller. A name that does not fit is truncated.
 func ClientIDFor(person *auth.Session) string {
-	return forPerson + truncate(person.Principal.String()) + atAddress + person.Host
+	at := atAddress + truncate(person.Host, maxClientIDBytes/4) // an IPv6 zone has any length
+	return truncate(forPerson+person.Principal.String(), maxClientIDBytes-len(at)) + at
 }
 
 // ActorOf returns the sender of the request in ctx; zero if no client has sent one. Any client can

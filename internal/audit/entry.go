@@ -203,14 +203,16 @@ func (e Entry) Sanitized() Entry {
 }
 
 // sanitize truncates twice, since escapes make a text longer.
-func sanitize(text string) string { return truncate(quote.Text(truncate(text))) }
+func sanitize(text string) string {
+	return truncate(quote.Text(truncate(text, maxTextBytes)), maxTextBytes)
+}
 
-func truncate(text string) string {
+func truncate(text string, maxBytes int) string {
 	const ellipsis = "…"
-	if len(text) <= maxTextBytes {
+	if len(text) <= maxBytes {
 		return text
 	}
-	end := maxTextBytes - len(ellipsis)
+	end := maxBytes - len(ellipsis)
 	for end > 0 && !utf8.RuneStart(text[end]) {
 		end--
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 // changes under that name. The caller must call done.
 func (p *Pages) ActingFor(person *auth.Session) (_ *Pages, done func(), err error) {
 	acting := *p
-	acting.client, err = kgo.NewClient(append(p.client.Opts(), kgo.ClientID(audit.ClientIDFor(person)))...)
+	acting.client, err = kgo.NewClient(append(slices.Clone(p.client.Opts()), kgo.ClientID(audit.ClientIDFor(person)))...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("make a client: %w", err)
 	}

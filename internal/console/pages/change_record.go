@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -91,7 +92,7 @@ func (p *Pages) authorizeWrite(topic string) error {
 
 // write produces a record with a client of its own, so that none is left that remembers the topic.
 func (p *Pages) write(ctx context.Context, to Query, record *kgo.Record) error {
-	opts := append(p.client.Opts(), kgo.UnknownTopicRetries(1), kgo.RecordDeliveryTimeout(patience))
+	opts := append(slices.Clone(p.client.Opts()), kgo.UnknownTopicRetries(1), kgo.RecordDeliveryTimeout(patience))
 	record.Timestamp = time.Now()
 	if to.Partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
