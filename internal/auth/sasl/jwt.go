@@ -24,6 +24,9 @@ type Claims struct {
 	Skew     time.Duration
 }
 
+// ErrUnknownGroups refuses a token that is valid, except that its groups cannot be read.
+var ErrUnknownGroups = errors.New("its groups are unknown")
+
 // signatures are the algorithms by which tokens may be signed: none with a secret that both ends
 // know, and not "none".
 var signatures = []jose.SignatureAlgorithm{
@@ -83,7 +86,7 @@ func (want Claims) identity(payload []byte) (who *Identity, issued bool, err err
 	who = &Identity{User: user, Expires: claims.Expiry.Time()}
 	if want.Groups != "" {
 		if who.Groups, err = auth.GroupsOf(all, want.Groups); err != nil {
-			return nil, false, err
+			return nil, false, fmt.Errorf("%w: %w", ErrUnknownGroups, err)
 		}
 	}
 	return who, claims.IssuedAt != nil, nil

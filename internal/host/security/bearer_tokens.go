@@ -23,6 +23,7 @@ type bearerTokens struct {
 }
 
 // tokenChecks has a check for each listener that takes signed tokens under one configuration.
+// Those that read groups come first, so that a token which several accept keeps its groups.
 type tokenChecks struct {
 	config *config.Config
 	checks []sasl.TokenCheck
@@ -53,6 +54,9 @@ func (b *bearerTokens) user(ctx context.Context, token string) (sasl.Identity, e
 			return *who, nil
 		}
 		b.authenticator.logger.Debug("a bearer token is not valid", "error", err)
+		if errors.Is(err, sasl.ErrUnknownGroups) { // a listener that reads none would accept it
+			break
+		}
 	}
 	return sasl.Identity{}, errors.New("the bearer token is not valid; check its expiry, issuer, audience and claims")
 }
@@ -63,11 +67,17 @@ func (b *bearerTokens) checks() []sasl.TokenCheck {
 		return current.checks
 	}
 	next := &tokenChecks{config: c}
+	var withoutGroups []sasl.TokenCheck
 	for _, l := range c.Listeners() {
-		if check := listenerTokens(c, l); check != nil {
+		switch check := listenerTokens(c, l); {
+		case check == nil:
+		case listenerReadsGroups(c, l):
 			next.checks = append(next.checks, check)
+		default:
+			withoutGroups = append(withoutGroups, check)
 		}
 	}
+	next.checks = append(next.checks, withoutGroups...)
 	b.current.Store(next)
 	return next.checks
 }

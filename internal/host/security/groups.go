@@ -17,9 +17,11 @@ const groupsClaim = "ottla.oauthbearer.groups.claim"
 
 // listenersReadGroups reports whether any listener takes groups from the tokens of OAUTHBEARER.
 func listenersReadGroups(c *config.Config) bool {
-	return slices.ContainsFunc(c.Listeners(), func(l config.Endpoint) bool {
-		return c.Listener(l.Name).Mechanism(sasl.OAUTHBEARER).String(groupsClaim) != ""
-	})
+	return slices.ContainsFunc(c.Listeners(), func(l config.Endpoint) bool { return listenerReadsGroups(c, l) })
+}
+
+func listenerReadsGroups(c *config.Config, l config.Endpoint) bool {
+	return c.Listener(l.Name).Mechanism(sasl.OAUTHBEARER).String(groupsClaim) != ""
 }
 
 // ReadsGroups reports whether a node takes groups from any claim.
