@@ -319,6 +319,9 @@ func (d *difference) tokens() {
 		case *records.DelegationTokenRecord:
 			id = r.TokenID
 		case *records.RemoveDelegationTokenRecord:
+			if d.req.Key() == kmsg.CreateDelegationToken.Int16() {
+				continue // another user's token has expired, and makes room
+			}
 			id = r.TokenID
 		default:
 			continue
