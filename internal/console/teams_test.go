@@ -184,3 +184,12 @@ func TestClientCertificates(t *testing.T) {
 		}
 	}
 }
+
+// TestVisitorOwnsTopic: what the console creates counts towards the person's share, not the node's.
+func TestVisitorOwnsTopic(t *testing.T) {
+	t.Parallel()
+	s := startSecured(t)
+	s.grant("ALLOW ALL TOPIC wide")
+	made[any](t, s.admin+"/api/v1/configs", `{"configs":{"ottla.memory.partitions.bytes":"1MiB"}}`)
+	refused(t, s.vera+"/api/v1/topics?dry_run", `{"name":"wide","partitions":500}`, http.StatusConflict, "User:vera holds")
+}

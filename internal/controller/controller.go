@@ -141,7 +141,7 @@ func (c *Controller) Handle(ctx context.Context, req kmsg.Request) (kmsg.Respons
 	if !Handles(req.Key()) {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
 	}
-	op := &operation{req: req, asker: auth.From(ctx).Principal, askerGroups: auth.From(ctx).Groups, done: make(chan kmsg.Response, 1)}
+	op := &operation{req: req, asker: askerOf(ctx), askerGroups: auth.From(ctx).Groups, done: make(chan kmsg.Response, 1)}
 	if isAudited(ctx, req) {
 		op.audited = ctx
 	}
@@ -193,4 +193,19 @@ func (c *Controller) Active() (epoch int32, active bool) {
 func (c *Controller) Close() {
 	c.cancel()
 	<-c.stopped
+}
+
+type personKey struct{}
+
+// OnBehalfOf returns a context for a request that a node sends for a person. The person owns what
+// the request creates. It must have been authorized already.
+func OnBehalfOf(ctx context.Context, person auth.Principal) context.Context {
+	return context.WithValue(ctx, personKey{}, person)
+}
+
+func askerOf(ctx context.Context) auth.Principal {
+	if person, ok := ctx.Value(personKey{}).(auth.Principal); ok {
+		return person
+	}
+	return auth.From(ctx).Principal
 }

@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/controller"
 	"ottla/internal/controller/client"
@@ -164,5 +166,18 @@ func (s *Server) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 	if !controller.Handles(req.Key()) {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil
 	}
-	return s.mutations.mutate(ctx, req, func() (kmsg.Response, error) { return s.controller.Handle(ctx, req) })
+	return s.mutations.mutate(ctx, req, func() (kmsg.Response, error) { return s.controller.Handle(s.withOwner(ctx, req), req) })
+}
+
+// withOwner has what the console creates count towards its person's share of the memory. Otherwise
+// all visitors would have the node's share in addition to their own.
+func (s *Server) withOwner(ctx context.Context, req kmsg.Request) context.Context {
+	switch req.(type) {
+	case *kmsg.CreateTopicsRequest, *kmsg.CreateACLsRequest, *kmsg.AlterUserSCRAMCredentialsRequest, *kmsg.AlterClientQuotasRequest:
+		if actor := audit.ActorOf(ctx, s.authorizer.Allows); actor.Via != "" {
+			kind, name, _ := strings.Cut(actor.Principal, ":")
+			return controller.OnBehalfOf(ctx, auth.Principal{Type: kind, Name: name})
+		}
+	}
+	return ctx
 }
