@@ -59,8 +59,22 @@ func (m *Machine) admit(id string, more footprint) *refusalError {
 	return nil
 }
 
+// An offset takes up to twenty times its memory while a transaction changes it. In one machine, the
+// open transactions of an owner's groups may take one part in txnShare of the memory for groups
+// without a claim, and at least minTxnBytes.
+const txnShare, minTxnBytes = 64, 1 << 20
+
+// isOrdinaryInTxn reports whether the offsets of a transaction's request stay within that bound.
+func (m *Machine) isOrdinaryInTxn(req *kmsg.OffsetCommitRequest) bool {
+	bytes := m.charges.inTxns[cmp.Or(m.touch(req.Group).owner, m.sender.principal)]
+	for i := range req.Topics {
+		bytes += int64(len(req.Topics[i].Partitions)) * (pendingOffsetBytes + offsetBytes(""))
+	}
+	return bytes <= max(m.charges.account.Limit(capacity.Groups)/txnShare, minTxnBytes)
+}
+
 // admitCommit reports whether there is memory for all offsets of a request.
-func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn) bool {
+func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn, ordinary bool) bool {
 	var more footprint
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -69,15 +83,16 @@ func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn) bo
 			more.group += topicBytes(t.Topic)
 		}
 		for j := range t.Partitions {
-			more.group += m.offsetGrowth(req.Group, stored, &t.Partitions[j], txn)
+			more.group += m.offsetGrowth(req.Group, stored, &t.Partitions[j], txn, ordinary)
 		}
 	}
 	return m.admit(req.Group, more) == nil
 }
 
 // offsetGrowth returns the bytes to claim for the commit of one partition. stored are the group's
-// offsets of its topic. One transaction at a time may change an existing offset without a claim.
-func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.OffsetCommitRequestTopicPartition, txn *runner.Txn) int64 {
+// offsets of its topic. One transaction at a time may change an existing offset without a claim,
+// if its request is ordinary: see isOrdinaryInTxn.
+func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.OffsetCommitRequestTopicPartition, txn *runner.Txn, ordinary bool) int64 {
 	after := offsetBytes("")
 	if p.Metadata != nil {
 		after = offsetBytes(*p.Metadata)
@@ -85,7 +100,7 @@ func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.Offset
 	i, exists := stored.find(p.Partition)
 	if txn != nil {
 		producers := m.offsets.open[group][offsetKey{group, stored.name, p.Partition}]
-		if _, own := producers[txn.ProducerID]; !exists || !own && len(producers) > 0 {
+		if _, own := producers[txn.ProducerID]; !exists || !own && (len(producers) > 0 || !ordinary) {
 			return after + pendingOffsetBytes
 		}
 	}

@@ -11,6 +11,7 @@ type charges struct {
 	account *capacity.Account
 	byGroup map[string]*charge // but for packed groups; outlasts a change of the group's type
 	touched []string           // in the running step
+	inTxns  map[string]int64   // the sum of footprint.inTxns, by owner; never 0
 
 	// headers name headersOf. Most records have the owner of the record before.
 	headers   []runner.Header
@@ -44,6 +45,11 @@ func (c *charges) set(of *charge, f footprint) {
 	before, after := of.byKind(), f.byKind()
 	for i, kind := range Kinds {
 		c.account.Charge(kind, of.owner, after[i]-before[i])
+	}
+	if f.inTxns != of.inTxns {
+		if c.inTxns[of.owner] += f.inTxns - of.inTxns; c.inTxns[of.owner] == 0 {
+			delete(c.inTxns, of.owner)
+		}
 	}
 	of.footprint = f
 }

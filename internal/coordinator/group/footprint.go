@@ -12,7 +12,10 @@ import (
 var Kinds = [...]capacity.Kind{capacity.Groups, capacity.Members, capacity.ShareState}
 
 // A footprint is an estimate of the live heap that a group takes, in bytes.
-type footprint struct{ group, members, shareState int64 }
+type footprint struct {
+	group, members, shareState int64
+	inTxns                     int64 // the part of group that is offsets of open transactions
+}
 
 // byKind returns the bytes in the order of Kinds.
 func (f footprint) byKind() [len(Kinds)]int64 { return [...]int64{f.group, f.members, f.shareState} }
@@ -46,7 +49,8 @@ func sharePartitionBytes(group string) int64 { return 256 + int64(len(group)) }
 // footprint returns what a group id takes while it is not packed. Its time does not grow with
 // members or offsets.
 func (m *Machine) footprint(id string) footprint {
-	f := footprint{group: m.offsets.committed[id].bytes + m.offsets.pendingBytes[id]}
+	inTxns := m.offsets.pendingBytes[id]
+	f := footprint{group: m.offsets.committed[id].bytes + inTxns, inTxns: inTxns}
 	g := m.active[id]
 	if _, deleted := m.deletedShares[id]; deleted || g != nil {
 		f.group += idBytes + 3*int64(len(id))

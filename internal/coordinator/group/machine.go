@@ -116,7 +116,7 @@ func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Mach
 		settings: newSettings(c), image: img, imageSeq: 1, topicsSince: img.Offset, digests: map[uuid.UUID]topicDigest{},
 		newID: uuid.Random, active: map[string]group{}, packed: map[string]packedGroup{},
 		offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true,
-		deletedShares: deletedShareGroups{}, charges: charges{account: account, byGroup: map[string]*charge{}},
+		deletedShares: deletedShareGroups{}, charges: charges{account: account, byGroup: map[string]*charge{}, inTxns: map[string]int64{}},
 	}
 	m.imageChanged(false)
 	return m

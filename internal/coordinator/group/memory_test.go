@@ -300,6 +300,46 @@ func TestOnlyNewOffsetsAreRefused(t *testing.T) {
 	}
 }
 
+// TestOpenTransactionsAreBounded: one transaction changes all offsets that a runaway has.
+func TestOpenTransactionsAreBounded(t *testing.T) {
+	const limit = 1 << 20
+	w := newLimitedWorld(t, 100, fmt.Sprint(capacity.Groups.Key(), "=", limit))
+	w.discard = true
+	code := func(principal string, req any) int16 {
+		return w.as(principal, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+	}
+	inTxn := func(principal, group string, producer int64) int16 {
+		return code(principal, &TxnOffsetCommit{OffsetCommitRequest: w.commitOf(group, ""), ProducerID: producer})
+	}
+	code("User:b", w.commitOf("b", ""))
+	groups := 0
+	for code("User:a", w.commitOf(fmt.Sprint(groups), "")) == 0 {
+		groups++
+	}
+	for i := range groups {
+		inTxn("User:a", fmt.Sprint(i), 1)
+	}
+	if used := w.used(); used > limit+minTxnBytes {
+		t.Errorf("%d groups take %d bytes in a transaction, at a limit of %d", groups, used, limit)
+	}
+	if got := inTxn("User:b", "b", 2); got != 0 {
+		t.Errorf("the transaction of another principal: error %d", got)
+	}
+	w.as("", EndTxn{ProducerID: 1})
+	if got := inTxn("User:a", fmt.Sprint(groups-1), 3); got != 0 {
+		t.Errorf("a transaction after the large one has ended: error %d", got)
+	}
+}
+
+// TestEqualMetadataIsChargedOnce: franz-go commits its member id with each offset.
+func TestEqualMetadataIsChargedOnce(t *testing.T) {
+	w := newLimitedWorld(t, 200)
+	heap, charged := w.measure(func(group string) { w.as("User:a", w.commitOf(group, "kgo-7a1c9f0e-3b52-4d8a-9c67-0e5f2b8d4a13")) })
+	if t.Logf("%d bytes of heap, %d charged", heap, charged); charged < heap || charged > heap*3/2 {
+		t.Error("the charge has to be one to one and a half times the heap")
+	}
+}
+
 // measure creates groups, and returns the bytes of live heap and of charges for each.
 func (w *limitedWorld) measure(create func(group string)) (heap, charged int64) {
 	const groups = 250
@@ -356,12 +396,12 @@ func TestOffsetTableIsAMap(t *testing.T) {
 			model[k] = offset{offset: i + 1, leaderEpoch: 2, metadata: name.Draw(t, "metadata"), commitMs: 3, expireMs: i % 2, seq: 4}
 			table.put(k, model[k])
 		}
-		fresh := offsetTable{}
-		for k, o := range model {
-			fresh.put(k, o)
+		var bytes int64
+		for _, topic := range table["g"].topics {
+			bytes += topicBytes(topic.name) + topic.bytes(0, len(topic.partitions))
 		}
-		if !maps.Equal(maps.Collect(table.of("g")), model) || table["g"].bytes != fresh["g"].bytes {
-			t.Fatalf("the table is %v, want %v", table, fresh)
+		if !maps.Equal(maps.Collect(table.of("g")), model) || table["g"].bytes != bytes {
+			t.Fatalf("the table is %v, want %v in %d bytes", table, model, bytes)
 		}
 	})
 }

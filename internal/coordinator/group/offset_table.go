@@ -62,14 +62,28 @@ func (t topicOffsets) find(partition int32) (int, bool) {
 	return slices.BinarySearchFunc(t.partitions, partition, func(s storedOffset, p int32) int { return cmp.Compare(s.partition, p) })
 }
 
-// share returns details that equal d: those at or before index i if possible.
+// share returns details that equal d: those at index i or next to it if possible.
 func (t topicOffsets) share(i int, d offsetDetails) *offsetDetails {
-	for _, near := range t.partitions[max(i-1, 0):min(i+1, len(t.partitions))] {
+	for _, near := range t.partitions[max(i-1, 0):min(i+2, len(t.partitions))] {
 		if *near.offsetDetails == d {
 			return near.offsetDetails
 		}
 	}
 	return new(d)
+}
+
+// bytes returns the charge for up to n offsets from index i on. Metadata that an offset shares with
+// the one before counts once. Long metadata counts for each, since the next commit may replace it
+// by as much without a claim, and need not share that.
+func (t topicOffsets) bytes(i, n int) (sum int64) {
+	for end := min(i+n, len(t.partitions)); i < end; i++ {
+		bytes := offsetBytes(t.partitions[i].metadata)
+		if i > 0 && t.partitions[i].offsetDetails == t.partitions[i-1].offsetDetails && bytes <= ordinaryOffsetBytes {
+			bytes = offsetBytes("")
+		}
+		sum += bytes
+	}
+	return sum
 }
 
 func (table offsetTable) get(k offsetKey) (offset, bool) {
@@ -92,12 +106,13 @@ func (table offsetTable) put(k offsetKey, o offset) {
 	j, ok := t.find(k.partition)
 	s := storedOffset{k.partition, o.leaderEpoch, o.offset, o.commitMs, o.seq, t.share(j, offsetDetails{o.metadata, o.topicID, o.expireMs})}
 	if ok {
-		g.bytes -= offsetBytes(t.partitions[j].metadata)
+		g.bytes -= t.bytes(j, 2)
 		t.partitions[j] = s
 	} else {
+		g.bytes -= t.bytes(j, 1)
 		t.partitions = insertTight(t.partitions, j, s)
 	}
-	if g.bytes += offsetBytes(o.metadata); g.bytes != before {
+	if g.bytes += t.bytes(j, 2); g.bytes != before {
 		table[k.group] = g
 	}
 }
@@ -113,8 +128,9 @@ func (table offsetTable) remove(k offsetKey) {
 	if !ok {
 		return
 	}
-	g.bytes -= offsetBytes(t.partitions[j].metadata)
-	if t.partitions = deleteTight(t.partitions, j); len(t.partitions) == 0 {
+	g.bytes -= t.bytes(j, 2)
+	t.partitions = deleteTight(t.partitions, j)
+	if g.bytes += t.bytes(j, 1); len(t.partitions) == 0 {
 		g.topics = deleteTight(g.topics, i)
 		g.bytes -= topicBytes(k.topic)
 	}

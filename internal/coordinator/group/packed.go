@@ -196,7 +196,7 @@ func (m *Machine) decode(id string, p packedGroup) (idle wholeGroup) {
 			}
 			s.commitMs, s.offsetDetails = commitMs, t.share(j, details)
 			t.partitions = append(t.partitions, s)
-			idle.offsets.bytes += offsetBytes(details.metadata)
+			idle.offsets.bytes += t.bytes(j, 1)
 		}
 	}
 	return idle
