@@ -368,7 +368,8 @@ const consumersShare = 4
 
 // addRange counts a range of records, and reports whether the answer may have no more. An answer
 // keeps its segments open until it is sent. Consumers that read nothing would otherwise leave no
-// room for a segment that somebody wants to write to. From then on each answer has one range.
+// room for a segment that somebody wants to write to. From then on each answer has one range,
+// and slow readers have to give way.
 func (f *fetching) addRange() (full bool) {
 	f.ranges++
 	if f.replica >= 0 {
@@ -377,7 +378,11 @@ func (f *fetching) addRange() (full bool) {
 	if f.ranges > 1 {
 		f.broker.moreRanges.Add(1)
 	}
-	return f.ranges >= f.broker.maxRanges || f.broker.moreRanges.Load() >= int64(consumersShare*f.broker.maxRanges)
+	if f.broker.moreRanges.Load() >= int64(consumersShare*f.broker.maxRanges) {
+		f.broker.Symptoms.NoteShortenedFetch()
+		return true
+	}
+	return f.ranges >= f.broker.maxRanges
 }
 
 func earlier(a, b time.Time) time.Time {

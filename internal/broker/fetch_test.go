@@ -252,7 +252,7 @@ func TestFetchRefusedAsAWhole(t *testing.T) {
 }
 
 // TestFetchesThatAreNotRead: answers that nobody reads keep half of the open segments at most.
-// Other consumers have answers with one partition until they are gone.
+// Other consumers have answers with one partition until they have given way.
 func TestFetchesThatAreNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, connect := testnode.StartInBubble(t, testnode.NewDisk(t), nil)
@@ -276,22 +276,20 @@ func TestFetchesThatAreNotRead(t *testing.T) {
 		if n := partitions(); n != 3 {
 			t.Errorf("an answer has records of %d partitions, want 3", n)
 		}
-		var silent []*testnode.Client
 		for range 10 {
-			c := connect()
-			c.Send(testnode.FetchRequest(0, testnode.FinalEpoch, wants...))
-			silent = append(silent, c)
+			connect().Send(testnode.FetchRequest(0, testnode.FinalEpoch, wants...))
 		}
 		synctest.Wait()
 		if n := partitions(); n != 1 {
 			t.Errorf("beside clients that read nothing, an answer has records of %d partitions, want 1", n)
 		}
-		for _, c := range silent {
-			c.Conn.Close()
+		time.Sleep(time.Minute)
+		if n := partitions(); n != 1 {
+			t.Errorf("they gave way while nobody asked: an answer has records of %d partitions, want 1", n)
 		}
-		synctest.Wait()
+		time.Sleep(2 * time.Second)
 		if n := partitions(); n != 3 {
-			t.Errorf("after they have gone, an answer has records of %d partitions, want 3", n)
+			t.Errorf("after they have given way, an answer has records of %d partitions, want 3", n)
 		}
 	})
 }

@@ -51,6 +51,8 @@ type Monitor struct {
 	verdict  atomic.Pointer[verdict]
 	isolated atomic.Bool
 	stalled  atomic.Pointer[[]string] // see StalledDirs
+
+	shortenedFetch atomic.Bool // since the last check
 }
 
 // A verdict is the cluster's demotion, and when this broker learned of it.
@@ -79,6 +81,10 @@ func (m *Monitor) Symptoms() protocol.Symptoms {
 // StalledDirs returns the paths of the log directories whose disk was stalled at the last check.
 // Unlike the symptoms, they are also known on a lone broker. The caller must not change them.
 func (m *Monitor) StalledDirs() []string { return *m.stalled.Load() }
+
+// NoteShortenedFetch says that a consumer gets fewer partitions than it could, because responses
+// keep too many segments open. The next check disconnects the slow readers.
+func (m *Monitor) NoteShortenedFetch() { m.shortenedFetch.Store(true) }
 
 // Demotion returns the cluster's demotion as of the last heartbeat.
 func (m *Monitor) Demotion() protocol.Demotion { return m.verdict.Load().Demotion }
@@ -158,6 +164,9 @@ func (m *Monitor) checkDisks(disks []*disk, replicas *replica.Set) {
 		}
 	}
 	m.stalled.Store(&stalled)
+	if m.shortenedFetch.Swap(false) || m.o.Dirs.Segments.HasWaitingWriters() {
+		m.o.Server.DisconnectSlowReaders("too many segments are open (ulimit -n)")
+	}
 }
 
 // awaitPeer waits up to loneInterval for another broker, and reports whether there is one.

@@ -26,6 +26,7 @@ type Cache struct {
 	logger *slog.Logger
 	lastID atomic.Uint64 // see Active.id
 	size   atomic.Int64  // len(mu.open)
+	queued atomic.Int32  // writers in awaitRoom
 	recent [recentBuffers]recentBuffer
 	loaded loadedRanges
 	mu     struct {
@@ -92,7 +93,7 @@ func outOfDescriptors(err error) bool {
 func (c *Cache) open(s *Segment, write bool) (*Pin, error) {
 	open := s.FS.Open
 	if write {
-		if err := c.try(c.room, writePatience); err != nil {
+		if err := c.awaitRoom(); err != nil {
 			return nil, err
 		}
 		open = s.FS.OpenReadWrite
@@ -173,6 +174,19 @@ func (c *Cache) room() error {
 	}
 	return fmt.Errorf("%d segments are open, none of them idle: %w", c.max, syscall.EMFILE)
 }
+
+// awaitRoom waits until there is room for one segment more, for up to writePatience.
+func (c *Cache) awaitRoom() error {
+	if c.room() == nil {
+		return nil
+	}
+	c.queued.Add(1)
+	defer c.queued.Add(-1)
+	return c.try(c.room, writePatience)
+}
+
+// HasWaitingWriters reports whether a write waits because all open segments are in use.
+func (c *Cache) HasWaitingWriters() bool { return c.queued.Load() > 0 }
 
 // Load returns how full the cache is, from 0 to 1 or more. It takes no lock.
 func (c *Cache) Load() float64 { return float64(c.size.Load()) / float64(c.max) }
