@@ -84,7 +84,9 @@ func (w *FrameConn) SendFrom(src Source, off, n int64) error {
 		if w.secure {
 			sent, err = src.SendTo((*steppedWriter)(w), off, min(n, sendStep))
 		} else {
+			w.idle.begin(time.Now(), int(w.held))
 			sent, err = w.step(func() (int64, error) { return src.SendTo(w.conn, off, min(n, sendStep)) })
+			w.idle.end()
 		}
 		if err != nil {
 			return err
@@ -167,13 +169,20 @@ func (w *FrameConn) free() {
 	}
 }
 
-// writeConn writes p, which may take as long as the client keeps taking some of it.
+// writeConn writes p, which may take as long as the client keeps taking some of it. If others wait
+// for the memory that the answers hold, a client that is slow to take sendStep bytes has to give
+// way: see Server.closeSlowest.
 func (w *FrameConn) writeConn(p []byte) error {
 	most := sendStep
 	if w.secure {
 		most = secureStep
 	}
-	for len(p) > 0 {
+	defer w.idle.end()
+	for left := int64(0); len(p) > 0; { // bytes until the client has made progress
+		if left <= 0 {
+			w.idle.begin(time.Now(), int(w.held))
+			left = sendStep
+		}
 		n, err := w.step(func() (int64, error) {
 			n, err := w.conn.Write(p[:min(len(p), most)])
 			return int64(n), err
@@ -181,7 +190,7 @@ func (w *FrameConn) writeConn(p []byte) error {
 		if err != nil {
 			return err
 		}
-		p = p[n:]
+		p, left = p[n:], left-n
 	}
 	return nil
 }
@@ -197,8 +206,7 @@ func (w *steppedWriter) Write(p []byte) (int, error) {
 }
 
 // step calls write, which returns how many bytes it has written to the connection. A timeout is an
-// error only if the client has read nothing. If others wait for the memory that the answers hold,
-// the client has to give way earlier: see Server.closeSlowest.
+// error only if the client has read nothing.
 func (w *FrameConn) step(write func() (int64, error)) (int64, error) {
 	now := time.Now()
 	if w.deadline.Sub(now) < w.stall { // to set a deadline for each small answer would cost too much
@@ -207,9 +215,7 @@ func (w *FrameConn) step(write func() (int64, error)) (int64, error) {
 			return 0, err
 		}
 	}
-	w.idle.begin(now, int(w.held))
 	n, err := write()
-	w.idle.end()
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return n, err

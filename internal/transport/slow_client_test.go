@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,6 +65,32 @@ func TestSlowReaderWithTLS(t *testing.T) {
 		if err := readSlowly(c); err != nil {
 			t.Fatalf("%v\n%s", err, f.log)
 		}
+	})
+}
+
+// TestSlowReaderWithTLSGivesWay: readers take several TLS records a second, and hold all memory.
+func TestSlowReaderWithTLSGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startTLS(t, answerFetches)
+		var readers sync.WaitGroup
+		for range 12 {
+			c := f.dialTLS(nil)
+			send(t, c, metadataRequest(1))
+			readers.Go(func() {
+				for err := error(nil); err == nil; _, err = io.ReadFull(c, make([]byte, secureStep)) {
+					time.Sleep(patience / 4)
+				}
+			})
+			synctest.Wait()
+		}
+		c, begin := f.dial(), time.Now()
+		send(t, c, metadataRequest(2))
+		wantID(t, c, 2)
+		if took := time.Since(begin); took > 15*patience {
+			t.Errorf("a client that reads was answered after %s", took)
+		}
+		f.Close()
+		readers.Wait()
 	})
 }
 
