@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +84,19 @@ func TestReplacedGroupCoordinator(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMissingConfirmationIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		replicas := holdConfirmations(b.logOf("g"))
+		for range 3 {
+			b.ask(&kmsg.OffsetFetchRequest{Version: 5, Group: "g"})
+			replicas <- context.DeadlineExceeded
+		}
+		synctest.Wait()
+		want(t, "warnings", strings.Count(b.logged.String(), "its replicas do not confirm"), 1)
+	})
 }
 
 func TestShareCoordinatorWithoutConfirmation(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,6 +28,7 @@ import (
 
 // A broker is a group coordinator over logs in memory.
 type broker struct {
+	logged  strings.Builder
 	t       *testing.T
 	groups  *Groups
 	ledgers capacity.Ledgers
@@ -58,7 +60,7 @@ func newBroker(t *testing.T, set ...string) *broker {
 	}
 	c := parse(t, set...)
 	b.ledgers = capacity.NewLedgers(c, 1<<30)
-	b.groups = NewGroups(Options{NodeID: 1, Config: c, Ledgers: b.ledgers, Logger: slog.New(slog.DiscardHandler),
+	b.groups = NewGroups(Options{NodeID: 1, Config: c, Ledgers: b.ledgers, Logger: slog.New(slog.NewTextHandler(&b.logged, nil)),
 		Log: func(_ uuid.UUID, p int32) (runner.Log, error) {
 			if b.found != nil {
 				b.found()

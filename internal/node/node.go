@@ -135,7 +135,7 @@ func newNode(o Options) *Node {
 	n.consoleUsers = security.NewConsoleUsers(v, n.authenticator, n.authorizer)
 	n.quotas = quota.NewMeters(
 		quota.Windows{Number: c.Int("quota.window.num"), Size: c.Duration("quota.window.size.seconds")},
-		quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}, v.MemoryLimit())
+		quota.Windows{Number: c.Int("controller.quota.window.num"), Size: c.Duration("controller.quota.window.size.seconds")}, v.MemoryLimit(), n.logger)
 	n.trail = trail.New(trail.Options{
 		NodeID: v.NodeID, MaxBytes: c.Long("ottla.audit.max.bytes"), Authorize: n.authorizer.Allows, Lines: loggers.AuditTrail(), Logger: n.logger,
 	})

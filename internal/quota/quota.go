@@ -6,7 +6,9 @@
 package quota
 
 import (
+	"fmt"
 	"hash/maphash"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,12 +18,14 @@ import (
 type Meters struct {
 	rates, mutations Windows
 	maxMeters        int // of rates, and of buckets
+	logger           *slog.Logger
 	rules            atomic.Pointer[Rules]
 	mu               struct {
 		sync.Mutex
 		rates   map[metered]*rate
 		buckets map[metered]*bucket // for Mutations
 		swept   time.Time           // when meters that nobody uses were dropped last
+		warned  time.Time           // when a client without a meter of its own was logged last
 	}
 }
 
@@ -44,19 +48,31 @@ const memoryPerMeter, minMeters = 20 << 10, 10_000
 var seed = maphash.MakeSeed()
 
 // keyIn returns the key of the meter that a user's client shares. If there are too many meters, all
-// further clients of the user have one together.
-func keyIn[M any](meters map[metered]*M, maxMeters int, kind Kind, user string, shared Client) metered {
-	key := metered{kind, shared.User, maphash.String(seed, shared.ID)}
+// further clients of the user have one together, and crowded is true.
+func keyIn[M any](meters map[metered]*M, maxMeters int, kind Kind, user string, shared Client) (key metered, crowded bool) {
+	key = metered{kind, shared.User, maphash.String(seed, shared.ID)}
 	if len(meters) >= maxMeters && meters[key] == nil {
-		return metered{kind: kind, user: user}
+		return metered{kind: kind, user: user}, true
 	}
-	return key
+	return key, false
+}
+
+// warnEvery is the least time between two warnings of too many meters.
+const warnEvery = 10 * time.Second
+
+func (m *Meters) warnCrowdedLocked(c Client, now time.Time) {
+	if now.Sub(m.mu.warned) < warnEvery {
+		return
+	}
+	m.mu.warned = now
+	m.logger.Warn("too many client ids have a quota of their own, so a user's further ids share one", "user", c.User,
+		"clientId", fmt.Sprintf("%.500s", c.ID), "max", m.maxMeters, "remedy", "use fewer client ids, or raise ottla.memory.limit")
 }
 
 // NewMeters returns Meters without limits. mutations are the windows of Mutations, and rates those
 // of all else. memory is the node's memory limit in bytes.
-func NewMeters(rates, mutations Windows, memory int64) *Meters {
-	m := &Meters{rates: rates, mutations: mutations, maxMeters: int(max(memory/memoryPerMeter, minMeters))}
+func NewMeters(rates, mutations Windows, memory int64, logger *slog.Logger) *Meters {
+	m := &Meters{rates: rates, mutations: mutations, maxMeters: int(max(memory/memoryPerMeter, minMeters)), logger: logger}
 	m.mu.rates, m.mu.buckets = map[metered]*rate{}, map[metered]*bucket{}
 	return m
 }
@@ -84,7 +100,10 @@ func (m *Meters) Charge(kind Kind, c Client, amount float64, now time.Time) time
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweepLocked(now)
-	key := keyIn(m.mu.rates, m.maxMeters, kind, c.User, shared)
+	key, crowded := keyIn(m.mu.rates, m.maxMeters, kind, c.User, shared)
+	if crowded {
+		m.warnCrowdedLocked(c, now)
+	}
 	r := m.mu.rates[key]
 	if r == nil {
 		r = &rate{}
@@ -123,7 +142,10 @@ func (m *Meters) Mutate(c Client, partitions int, strict bool, now time.Time) (d
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sweepLocked(now)
-	key := keyIn(m.mu.buckets, m.maxMeters, Mutations, c.User, shared)
+	key, crowded := keyIn(m.mu.buckets, m.maxMeters, Mutations, c.User, shared)
+	if crowded {
+		m.warnCrowdedLocked(c, now)
+	}
 	b := m.mu.buckets[key]
 	most := limit * float64(m.mutations.Number) * m.mutations.Size.Seconds()
 	if b == nil {

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"log/slog"
 	"math"
 	"runtime"
 	"slices"
@@ -61,7 +62,7 @@ func TestRate(t *testing.T) {
 	for _, test := range []struct{ request, every, want float64 }{
 		{100, 0, 1000}, {5000, 0, 1000}, {9000, 0, 1000}, {100, 0.2, 500},
 	} {
-		m := NewMeters(kafka, kafka, 2<<30)
+		m := NewMeters(kafka, kafka, 2<<30, slog.Default())
 		m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("producer_byte_rate", 1000, "user", "*")})))
 		now := time.Unix(1e9, 0)
 		began, used := now, 0.0
@@ -81,7 +82,7 @@ func TestRate(t *testing.T) {
 // TestMutations: what was saved up may be used at once; then a strict request is refused until
 // there is some again.
 func TestMutations(t *testing.T) {
-	m := NewMeters(kafka, kafka, 2<<30)
+	m := NewMeters(kafka, kafka, 2<<30, slog.Default())
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("controller_mutation_rate", 2, "user", "u")})))
 	now := time.Unix(1e9, 0)
 	for _, step := range []struct {
@@ -112,7 +113,8 @@ func TestInventedClientIDs(t *testing.T) {
 		runtime.ReadMemStats(&s)
 		return int64(s.HeapAlloc)
 	}
-	m := NewMeters(kafka, kafka, 2<<30)
+	var log strings.Builder
+	m := NewMeters(kafka, kafka, 2<<30, slog.New(slog.NewTextHandler(&log, nil)))
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{
 		of("request_percentage", 10, "client-id", "*"), of("controller_mutation_rate", 10, "client-id", "*"),
 	})))
@@ -129,11 +131,14 @@ func TestInventedClientIDs(t *testing.T) {
 	if d := m.Charge(Request, Client{"alice", "a"}, 1, now); d != 0 {
 		t.Errorf("another user is delayed by %s", d)
 	}
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "user=eve clientId=xxx") || !strings.Contains(got, "ottla.memory.limit") {
+		t.Errorf("want one line with the client id and the remedy:\n%s", got)
+	}
 }
 
 // TestOneWindow: with quota.window.num=1 no time has passed at a window's first request.
 func TestOneWindow(t *testing.T) {
-	m := NewMeters(Windows{1, time.Second}, kafka, 2<<30)
+	m := NewMeters(Windows{1, time.Second}, kafka, 2<<30, slog.Default())
 	m.SetRules(NewRules(slices.Values([]*metadata.ClientQuota{of("producer_byte_rate", 1000, "user", "*")})))
 	if d := m.Charge(Produce, Client{"u", "c"}, 5000, time.Unix(1e9, 0)); d != 5*time.Second {
 		t.Errorf("five seconds' worth are delayed by %s", d)

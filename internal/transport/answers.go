@@ -106,14 +106,17 @@ func (a *answers) hasTurn(s *slot) bool {
 }
 
 // endFetch has a Fetch that waits for records answered now, as if its time were over. A follower
-// that sends another request behind it wants to fetch for more partitions.
-func (a *answers) endFetch() {
+// that sends another request behind it wants to fetch for more partitions. It returns the header of
+// that Fetch, if there is one.
+func (a *answers) endFetch() (h protocol.RequestHeader, ok bool) {
 	a.mu.Lock()
 	if len(a.mu.queue) > 0 && a.mu.queue[0].req.API.Key == keyFetch {
 		a.mu.queue[0].over = true
+		h, ok = a.mu.queue[0].req.Header, true
 	}
 	a.mu.Unlock()
 	a.news()
+	return h, ok
 }
 
 // fetchKeeps returns how many bytes a Fetch keeps that waits for records, or 0 if none does.

@@ -98,6 +98,15 @@ func (s *Server) noteResponse(r *Request, resp kmsg.Response) {
 		"clientId", client.id, "api", r.API.Name, "error", name, "message", shorten(message), "remedy", codeRemedies[code], "times", n)
 }
 
+// noteEarlyFetch logs that a Fetch may not wait for records, for want of memory.
+func (s *Server) noteEarlyFetch(c *Conn, h protocol.RequestHeader) {
+	client := clientOf(h)
+	if n := s.hints.due("early fetch", client); n > 0 {
+		s.options.Logger.Warn("responded early to a Fetch: waiting requests keep too much memory", "listener", c.listener.Name, "host", c.host,
+			"clientId", client.id, "remedy", "raise queued.max.request.bytes, or fetch fewer partitions", "times", n)
+	}
+}
+
 // hintBytes is how much is logged of a text that may repeat what a client has sent.
 const hintBytes = 500
 

@@ -67,6 +67,22 @@ func TestRefusalsAreLogged(t *testing.T) {
 	})
 }
 
+// TestEarlyFetchIsLogged: the Fetch that keeps the most ends, whether it came first or last.
+func TestEarlyFetchIsLogged(t *testing.T) {
+	for _, keeps := range [][]int64{{5 << 20, 4 << 20}, {4 << 20, 5 << 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := start(t, func(_ context.Context, r *Request) (Response, Pending) {
+				return nil, &waiter{r.Body.ResponseKind(), time.Now().Add(time.Hour), keeps[r.Header.CorrelationID]}
+			}, nil)
+			for i := range keeps {
+				send(t, f.dial(), fetchRequest(int32(i)))
+				synctest.Wait()
+			}
+			wantLines(t, f, `clientId=tester remedy="raise queued.max.request.bytes`)
+		})
+	}
+}
+
 func TestClientIDsDoNotFloodTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h hints

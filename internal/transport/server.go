@@ -298,10 +298,13 @@ func (s *Server) endLargestFetch(p *pool, n int64) bool {
 		}
 		return float64(c.answers.fetchKeeps() - n)
 	})
-	if c != nil {
-		c.answers.endFetch()
+	if c == nil {
+		return false
 	}
-	return c != nil
+	if h, ok := c.answers.endFetch(); ok {
+		s.noteEarlyFetch(c, h)
+	}
+	return true
 }
 
 // closeWorst closes the connection for which cost is highest, if that is above 0 for any.

@@ -68,7 +68,10 @@ func (p *partition[Op]) confirm() error {
 	case p.ctx.Err() != nil, errors.Is(err, ErrNotLeader):
 		return ErrNotLeader
 	case err != nil:
-		p.logger.Debug("the replicas do not confirm the coordinator", "error", err)
+		if isLogDue(&p.runner.unconfirmedLogged) {
+			p.logger.Warn("refused the requests of a coordinator that its replicas do not confirm", "error", err,
+				"remedy", "bring back the brokers or controllers that ottla cluster health names; clients try again")
+		}
 		return fmt.Errorf("%w: its replicas do not confirm the leader: %w", ErrNotReplicated, err)
 	}
 	return nil
