@@ -548,9 +548,15 @@ var scriptMutants = []mutant{
 		script: "table-lost-responses.txt",
 	},
 	{
-		name: "a controller that has restarted gets only the new entries of the audit trail", file: "internal/node/audit.go",
-		old:    "Incarnation: c.Incarnation, ",
-		new:    "",
+		name: "the audit trail is sent to no other controller", file: "internal/node/audit.go",
+		old:    "&& c.HasAuditTrail() {",
+		new:    "&& false {",
+		script: "audit-trail-outlasts-disks.txt",
+	},
+	{
+		name: "the file of the audit trail is not read", file: "internal/audit/trail/trail.go",
+		old:    "t.add(items...); first == 1",
+		new:    "t.add(items[:0]...); first == 1",
 		script: "audit-trail-outlasts-disks.txt",
 	},
 }
