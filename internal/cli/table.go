@@ -13,7 +13,7 @@ import (
 
 func (a *app) tables() *cobra.Command {
 	return plural(group("table", "Keep a topic as an Apache Iceberg table: each record once, or the current state of each key.",
-		a.tableCreate(), a.tableList(), a.tableDescribe(), a.tableUpdate(), a.tablePause(), a.tableResume(), a.tableDelete()))
+		a.tableCreate(), a.tableList(), a.tableDescribe(), a.tableUpdate(), a.tablePause(), a.tableResume(), a.tableRebuild(), a.tableDelete()))
 }
 
 // withTables returns the run function of a command that administers tables.
@@ -81,8 +81,8 @@ var tableRemedies = map[protocol.TableRemedy]string{
 	protocol.AcceptGap:        "continue without the records or tombstones that were deleted unread",
 	protocol.AcceptDivergence: "keep the rows of records that the topic has lost, and continue",
 	protocol.AcceptRollback:   "write the records after the table's current snapshot again",
-	protocol.AcceptPartitions: "read the new partitions, although keys may have moved",
-	protocol.SkipRecord:       "skip the record that cannot be applied, or accept an altered column",
+	protocol.AcceptPartitions: "read the new partitions of a table that release 0.11.0 has paused",
+	protocol.SkipRecord:       "skip the record that cannot be applied, or accept rows that differ from the source",
 }
 
 func (a *app) tableResume() *cobra.Command {

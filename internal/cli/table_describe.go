@@ -19,7 +19,7 @@ var tableListing = listing[tables.Table]{
 		{title: "NAME", cell: func(t tables.Table) string { return t.Name }},
 		{title: "TOPIC", cell: func(t tables.Table) string { return t.Topic }},
 		{title: "MODE", cell: func(t tables.Table) string { return string(t.Mode) }},
-		{title: "STATE", cell: func(t tables.Table) string { return t.State }},
+		{title: "STATE", cell: func(t tables.Table) string { return t.Condition() }},
 		{title: "ROWS", right: true, cell: func(t tables.Table) string { return offset(t.Rows) }},
 		{title: "LAG", right: true, cell: func(t tables.Table) string { return offset(t.Lag) }},
 		{title: "BEHIND", right: true, cell: func(t tables.Table) string { return secondsOrDash(t.LagSeconds) }},
@@ -67,6 +67,9 @@ func (a *app) tableDescribe() *cobra.Command {
 					fmt.Fprintln(w)
 					fmt.Fprintln(w, t.LagCause)
 				}
+				for _, warning := range t.Missing {
+					fmt.Fprintf(w, "\nwarning: %s\n", quote.Text(warning))
+				}
 				if t.Advice != "" {
 					fmt.Fprintln(w)
 					fmt.Fprintln(w, t.Advice)
@@ -78,7 +81,7 @@ func (a *app) tableDescribe() *cobra.Command {
 
 // tableState returns a table's state with its reason, in one line.
 func tableState(t *tables.Table) string {
-	state := t.State
+	state := t.Condition()
 	if t.Cause != "" {
 		state += " (" + string(t.Cause) + ")"
 	}

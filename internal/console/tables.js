@@ -6,8 +6,9 @@ const tablePath = name => `/tables/${encodeURIComponent(name)}`;
 const tableState = t => ({ running: 'Running', waiting: 'Waiting', paused: 'Paused' })[t.state];
 const tableTopic = t => t.topic_deleted ? `the deleted topic ${t.topic}` : link(topicPath(t.topic), t.topic);
 const tableProblem = (what, ...texts) => h('li', h('span.severity.warning', icon('warning'), 'Warning'), h('div', h('strong', what), texts.map(text => text && h('p', text))));
-const tableStop = t => tableProblem(`${t.name} is ${t.state}`, t.message || t.cause, t.advice && prose(t.advice));
-const isStopped = t => t.state !== 'running' && t.cause !== 'user' && !t.topic_deleted;
+const tableCondition = t => t.state !== 'running' ? t.state : t.rebuilding ? 'being rebuilt' : 'inexact';
+const tableStop = t => tableProblem(`${t.name} is ${tableCondition(t)}`, t.message || t.cause, t.advice && prose(t.advice));
+const isStopped = t => (t.state !== 'running' || t.rebuilding || t.inexact) && t.cause !== 'user' && !t.topic_deleted;
 
 function tablesView(name) {
   if (name) return { title: name, path: tablePath(name), cli: commandLine('ottla table describe', '', name), draw: tableDetail };
@@ -34,7 +35,8 @@ function tableList({ answer: said, tables: list }) {
 
 function tableDetail(t) {
   const fact = (name, value) => value && [h('dt', name), h('dd', value)], seconds = ms => ms > 0 && time(ms / 1000);
-  const problems = [isStopped(t) && tableStop(t), t.lag_cause && tableProblem(`${t.name} is behind its topic`, t.lag_cause)].filter(Boolean);
+  const problems = [isStopped(t) && tableStop(t), t.lag_cause && tableProblem(`${t.name} is behind its topic`, t.lag_cause),
+    t.connector_warnings && tableProblem('The connector lacks a setting', ...t.connector_warnings)].filter(Boolean);
   return [
     h('p.path', link('/tables', 'Tables')), title(`${t.namespace}.${t.name}`), answer(t.answer),
     h('div', problems.length > 0 && h('ul.problems.mirror', problems)),

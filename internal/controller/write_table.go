@@ -78,6 +78,8 @@ func (t *turn) changeTable(req *protocol.WriteTableRequest) (*protocol.Table, er
 		return t.resumeTable(*current, req)
 	case protocol.SwapPointer:
 		return t.swapPointer(*current, req)
+	case protocol.RebuildTable, protocol.FinishRebuild, protocol.CancelRebuild, protocol.EndRebuild:
+		return t.rebuildTable(*current, req)
 	case protocol.DeleteTable:
 		t.emit(metadata.TableRecord(name, nil))
 		return current, nil
@@ -198,8 +200,7 @@ func (t *turn) resumeTable(table protocol.Table, req *protocol.WriteTableRequest
 		return nil, refuse(kerr.InvalidRequest, "Table %s is paused with the cause %s, which --%.50s does not answer. %s", table.Spec.Name, table.Pause.Cause, req.Remedy, table.Advice())
 	default:
 		table.Pause.Message = ""
-		kept := table.Accepted[max(0, len(table.Accepted)+1-maxAcceptedPauses):]
-		table.Accepted = append(slices.Clone(kept), table.Pause)
+		table.Accepted = latestPauses(append(slices.Clone(table.Accepted), table.Pause))
 	}
 	table.Pause = protocol.TablePause{}
 	table.Version++

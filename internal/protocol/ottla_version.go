@@ -20,6 +20,7 @@ const (
 	OttlaVersion2 OttlaVersion = 2
 	// OttlaVersion3: followers' fetch sessions have steady partitions. Tables have the settings
 	// of [TableSpec.NeedsLevel3], and new ones decode Kafka Connect's JSON in each mode.
+	// They can be rebuilt.
 	// Controllers apply the groups in an Envelope, and store those of delegation tokens, and the
 	// console's sign-outs.
 	OttlaVersion3 OttlaVersion = 3

@@ -115,6 +115,7 @@ type Table struct {
 	// Accepted are the latest pauses that a user has answered with their remedy, oldest first and
 	// without their messages.
 	Accepted []TablePause `json:"accepted,omitempty"`
+	Rebuild  TableRebuild `json:"rebuild,omitzero" own:"added"`
 	// Pointer is the location of the current metadata file in the built-in catalog. It is empty
 	// before the first commit, and with an external catalog.
 	Pointer string `json:"pointer,omitempty"`
@@ -163,7 +164,7 @@ const (
 	TableDiverged          TableCause = "diverged"           // the log has lost records that the table has
 	TableRolledBack        TableCause = "rolled_back"        // to an earlier snapshot
 	TableBadRecord         TableCause = "bad_record"         // a change cannot be applied
-	TablePartitionsChanged TableCause = "partitions_changed" // keys may have moved
+	TablePartitionsChanged TableCause = "partitions_changed" // only by release 0.11.0
 	TableNoSpace           TableCause = "no_space"           // the rest of the disk is left to the logs
 	TableTopicDeleted      TableCause = "topic_deleted"      // and perhaps created again
 	TableForeign           TableCause = "foreign"            // the catalog's table is another, or was dropped
@@ -200,40 +201,6 @@ func (c TableCause) Remedy() TableRemedy {
 	return ""
 }
 
-// Advice returns what a user can do about the table's pause, in sentences; empty without a pause.
-func (t *Table) Advice() string {
-	resume := "`ottla table resume " + t.Spec.Name + "`"
-	if remedy := t.Pause.Cause.Remedy(); remedy != "" {
-		resume = "`ottla table resume " + t.Spec.Name + " --" + string(remedy) + "`"
-	}
-	const rebuild = " For an exact table, delete it and create it again."
-	switch t.Pause.Cause {
-	case "":
-		return ""
-	case TableByUser:
-		return resume + " continues. Retention does not wait for the table."
-	case TableGap:
-		return resume + " continues without the deleted records."
-	case TableMissedTombstones:
-		return resume + " continues, and may keep rows of deleted keys." + rebuild
-	case TableDiverged:
-		return resume + " keeps the rows of the lost records, and continues." + rebuild
-	case TableRolledBack:
-		return resume + " writes the records after that snapshot again."
-	case TableBadRecord:
-		return resume + " continues without that record."
-	case TablePartitionsChanged:
-		return resume + " continues. Changes of a key that has moved may then apply out of order."
-	case TableNoSpace:
-		return "Free space on that disk, or lower ottla.table.disk.reserve.bytes. Then run " + resume + "."
-	case TableTopicDeleted:
-		return "The table keeps its rows. A new topic needs a new table: delete this one, or create one with another --name."
-	case TableForeign:
-		return "Delete the table, and create one with another --name."
-	}
-	return "Remove the cause, and run " + resume + "."
-}
-
 // A TableOp is a change of a table's definition.
 type TableOp string
 
@@ -245,6 +212,12 @@ const (
 	ResumeTable TableOp = "resume"
 	DeleteTable TableOp = "delete" // the files stay
 	SwapPointer TableOp = "swap"   // only for the table's writer
+
+	// These need level 3 of ottla.version. See [TableRebuild].
+	RebuildTable  TableOp = "rebuild" // also begins a rebuild again
+	FinishRebuild TableOp = "finish-rebuild"
+	CancelRebuild TableOp = "cancel-rebuild"
+	EndRebuild    TableOp = "end-rebuild" // only for the table's writer
 )
 
 // An AlterTableRequest is a client's change of a table. The broker authorizes it, and sends the
@@ -361,6 +334,8 @@ type TableStatus struct {
 	RewriteMs, RewriteBytes int64 `own:"added"`
 	// Columns are sent only for a table that the request names, to a client that may read it.
 	Columns []TableColumn `own:"added"`
+	// Warnings are sentences about settings that the table's connector lacks.
+	Warnings []string `own:"added"`
 }
 
 // WhyBehind returns sentences with the cause and the remedies if rewriting keeps the table from its

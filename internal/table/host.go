@@ -126,6 +126,9 @@ type Controller interface {
 	Swap(ctx context.Context, t *Definition, old, next string) error
 	// Pause pauses the table if it still has the version of t. A long message is shortened.
 	Pause(ctx context.Context, t *Definition, p Pause) error
+	// EndRebuild reports that readers have the rows of t.Rebuild. The error is [ErrConflict] if the
+	// table has another one.
+	EndRebuild(ctx context.Context, t *Definition) error
 }
 
 // Stores gives access to the placement of a table. Its methods send no requests.

@@ -40,7 +40,11 @@ type Table struct {
 	State   string              `json:"state" doc:"running, waiting or paused"`
 	Cause   protocol.TableCause `json:"cause,omitempty" doc:"of a pause"`
 	Message string              `json:"message,omitempty" doc:"why it is waiting or paused"`
-	Advice  string              `json:"advice,omitempty" doc:"what to do about a pause"`
+	Advice  string              `json:"advice,omitempty" doc:"what to do about a pause, a rebuild or inexact rows"`
+
+	Inexact    bool     `json:"inexact,omitempty" doc:"a record was skipped or a difference accepted, and the table was not rebuilt since"`
+	Rebuilding bool     `json:"rebuilding,omitempty" doc:"readers have the old rows meanwhile"`
+	Missing    []string `json:"connector_warnings,omitempty" doc:"settings that the connector is seen to lack"`
 
 	Writer     int32      `json:"writer" doc:"a broker; -1 for none"`
 	Rows       int64      `json:"rows" doc:"-1 if unknown"`
@@ -91,8 +95,9 @@ func tableOf(d *protocol.DescribedTable) Table {
 	if status.CommitMs > 0 {
 		t.LastCommit = new(time.UnixMilli(status.CommitMs).UTC())
 	}
+	t.Inexact, t.Rebuilding, t.Missing, t.Advice = d.Table.IsInexact(), d.Table.IsRebuilding(), status.Warnings, d.Table.Advice()
 	if d.Table.IsPaused() {
-		t.State, t.Cause, t.Message, t.Advice = Paused, d.Table.Pause.Cause, d.Table.Pause.Message, d.Table.Advice()
+		t.State, t.Cause, t.Message = Paused, d.Table.Pause.Cause, d.Table.Pause.Message
 	} else if status.Problem != "" {
 		t.State, t.Message = Waiting, status.Problem
 	}

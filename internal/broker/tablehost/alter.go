@@ -22,6 +22,8 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (r
 	case protocol.UpdateTable, protocol.PauseTable, protocol.ResumeTable, protocol.DeleteTable:
 		change.Table = protocol.Table{Spec: req.Spec, Version: req.TableVersion, Pause: protocol.TablePause{Cause: protocol.TableByUser}}
 		change.Table.ID, err = s.changeable(ctx, req.Spec.Name)
+	case protocol.RebuildTable, protocol.FinishRebuild, protocol.CancelRebuild:
+		change.Table, err = s.rebuilding(ctx, req)
 	default:
 		err = errcode.New(kerr.InvalidRequest, "There is no operation %.50q on tables.", req.Op)
 	}

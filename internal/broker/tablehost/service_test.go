@@ -113,7 +113,7 @@ func TestAccess(t *testing.T) {
 		}
 		c.ok(try("owner", protocol.CreateTable, spec("t")))
 		for _, user := range []string{"reader", "tuner"} {
-			for _, op := range []protocol.TableOp{protocol.CreateTable, protocol.UpdateTable, protocol.PauseTable, protocol.ResumeTable, protocol.DeleteTable} {
+			for _, op := range []protocol.TableOp{protocol.CreateTable, protocol.UpdateTable, protocol.PauseTable, protocol.ResumeTable, protocol.RebuildTable, protocol.FinishRebuild, protocol.CancelRebuild, protocol.DeleteTable} {
 				c.refused(fmt.Sprint(op, " by ", user), try(user, op, spec("t")), kerr.TopicAuthorizationFailed)
 			}
 		}

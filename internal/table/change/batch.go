@@ -1,10 +1,17 @@
 // Package change turns a topic's records into changes of a current-state table. A [Batch] decodes
 // records, evolves the schema, and applies the changes to the table's files:
 //
-//	b, err := change.NewBatch(change.Debezium(decoder), table)
+//	b, err := change.NewBatch(change.Debezium(decoder), table, options)
 //	for b.Bytes() < limit { err = b.Add(ctx, record) }
-//	result, err := b.Apply(ctx, dir, files, options, partitions)
+//	result, err := b.Apply(ctx, dir, files, fileOptions)
 //	// Commit the result and the offsets as one snapshot.
+//
+// Changes apply in the order in which the connector sent them, repeated ones included. Three things
+// keep the result equal to the source, or else give an error:
+//
+//   - columns.go and migration.go follow the source's columns, and rewrite older rows;
+//   - order.go orders the changes of a key, and a truncation, across partitions;
+//   - check.go compares the old row of a change with the table's.
 //
 // docs/reference/table-changes.md has the rules as users see them.
 package change
@@ -13,17 +20,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ottla/internal/schema/typed"
-	"ottla/internal/table/datafile"
 	"ottla/internal/table/merge"
 	"ottla/internal/table/rows"
 )
 
-// ErrCannotApply is wrapped by errors that waiting does not help with, so the table must pause.
-// Their text has the cause and, if there is a specific one, the remedy.
-var ErrCannotApply = errors.New("cannot apply the change")
+var (
+	// ErrCannotApply is wrapped by errors that waiting does not help with, so the table must pause.
+	// Their text has the cause and, if there is a specific one, the remedy.
+	ErrCannotApply = errors.New("cannot apply the change")
+	// ErrCommitFirst says that a record changes all rows, so only an empty Batch can take it.
+	ErrCommitFirst = errors.New("the earlier changes must be committed first")
+	// ErrDiffers is wrapped by errors of [Batch.Apply] if the table would differ from its source,
+	// or might. See [Options.Inexact].
+	ErrDiffers = errors.New("the table would differ from its source")
+)
 
 // A Table is what a Batch needs to know of its table, and what it may change.
 type Table struct {
@@ -32,15 +46,27 @@ type Table struct {
 	State  State
 }
 
+// Options are the circumstances of a Batch.
+type Options struct {
+	// Partitions is the topic's number of them. Several should be read in about the order of their
+	// records' timestamps. For [Canal] they must, since its changed keys cross partitions.
+	Partitions int
+	// Inexact says that a user has accepted a difference from the source. There is no [ErrDiffers]
+	// then.
+	Inexact bool
+	// Rebuilding says that the table is to have only the rows of a new snapshot, and later changes.
+	Rebuilding bool
+}
+
 // State is what one Batch passes to the next. The caller commits it with the offsets, as JSON. It
-// is zero for a new table.
+// is zero for a new table. Release 0.11.0 drops the fields after Reuses.
 type State struct {
 	// Key has the field ids of the key's columns, from the first change on. They are optional
 	// columns, so they are not Iceberg's identifier fields.
 	Key []int `json:"key,omitempty"`
-	// Source is the database.table of Canal's changes.
+	// Source is the database.table of the changes.
 	Source string `json:"source,omitempty"`
-	// ClearedMs is when the source table was last truncated or dropped before its first change.
+	// ClearedMs is when Canal's source table was last truncated or dropped before its first change.
 	ClearedMs int64 `json:"clearedMs,omitempty"`
 	// Columns are those that the source table has or had.
 	Columns []Column `json:"columns,omitempty"`
@@ -48,12 +74,19 @@ type State struct {
 	Moves []Move `json:"moves,omitempty"`
 	// Reuses are the last keys that got a new row after a Move.
 	Reuses []Reuse `json:"reuses,omitempty"`
-}
 
-// A Result must be committed as one snapshot. It may have no files and yet a new State.
-type Result struct {
-	merge.Result
-	Table Table
+	// Merged says that Debezium has sent the changes of several source tables.
+	Merged bool `json:"merged,omitempty"`
+	// Newest is the latest moment of a row, and Altered that of a change of the columns.
+	Newest  Moment `json:"newest,omitzero"`
+	Altered Moment `json:"altered,omitzero"`
+	// Empty says that the source table was truncated, and has got no row since.
+	Empty bool `json:"empty,omitempty"`
+	// OldRows says whether Debezium's last update had the complete old row; "" before the first.
+	OldRows  OldRows        `json:"oldRows,omitempty"`
+	Marks    map[int32]Mark `json:"marks,omitempty"` // by partition
+	Order    Order          `json:"order,omitzero"`
+	Snapshot Snapshot       `json:"snapshot,omitzero"`
 }
 
 // NewSchema returns the schema of a new current-state table, and its highest field id.
@@ -67,32 +100,40 @@ func NewSchema() (_ typed.Type, lastID int) {
 
 // A Batch collects the changes for one commit. It is for one goroutine.
 type Batch struct {
-	format Format
-	table  Table
-	set    *merge.Set // nil until the first change
-	moves  moves
-	plans  map[*layout]*plan // for table.Schema
-	event  event
+	format    Format
+	options   Options
+	table     Table
+	set       *merge.Set // nil until the first change
+	migration migration  // of the stored rows, before the changes
+	ledger    ledger
+	load      load
+	marks     map[int32]Mark
+	unmarked  bool // the table may have changes from a partition that has no Mark
+	moves     moves
+	plans     map[*layout]*plan // for table.Schema
+	settled   *layout           // has exactly the live columns of table.State
+	event     event
 }
 
 // A plan fits the rows of one layout into the table.
 type plan struct {
 	*rows.Projection
-	schema  typed.Type
-	lastID  int
-	key     []int             // field ids
-	columns map[string]Column // those of the layout by name, with their IDs
+	schema   typed.Type
+	lastID   int
+	key      []int // field ids
+	compared []int // the positions of the source's columns in schema
+	temporal []int // and of those beside the key that have dates or timestamps
 }
 
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
-func NewBatch(format Format, table Table) (*Batch, error) {
-	b := &Batch{format: format, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State)}
-	if len(table.State.Key) > 0 {
-		var err error
-		if b.set, err = merge.NewSet(table.Schema, table.State.Key); err != nil {
-			return nil, fmt.Errorf("%w: %w; another program has altered the table, so create it again", ErrCannotApply, err)
-		}
-		b.set.Displaced = b.moves.displaced
+func NewBatch(format Format, table Table, o Options) (*Batch, error) {
+	b := &Batch{
+		format: format, options: o, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State),
+		marks: map[int32]Mark{}, ledger: newLedger(table.State.Order, o), unmarked: len(table.State.Key) > 0,
+	}
+	maps.Copy(b.marks, table.State.Marks)
+	if _, err := merge.NewSet(table.Schema, table.State.Key); err != nil && len(table.State.Key) > 0 {
+		return nil, fmt.Errorf("%w: %w; another program has altered the table", ErrCannotApply, err)
 	}
 	return b, nil
 }
@@ -108,20 +149,20 @@ func (b *Batch) Bytes() int64 {
 // Add adds the changes of a record, and keeps no reference to it. The records of a partition must
 // come in the order of their offsets.
 //
-// An error wraps either [rows.ErrUnavailable] or [ErrCannotApply]. The Batch then is as before the
-// call, so the earlier records can still be applied.
+// An error is [ErrCommitFirst], or wraps either [rows.ErrUnavailable] or [ErrCannotApply]. The
+// Batch then is as before the call, so the earlier records can still be applied.
 func (b *Batch) Add(ctx context.Context, r *rows.Record) error {
 	return refusal(r, b.add(ctx, r, false))
 }
 
-// Accept is [Batch.Add] for a record whose [ErrAltered] a user has accepted. Older rows stay as
-// they are, and later records with the same columns are no error.
+// Accept is [Batch.Add] for a record whose [ErrAltered] a user has accepted. Older rows lack the
+// new values, and later records with the same columns are no error.
 func (b *Batch) Accept(ctx context.Context, r *rows.Record) error {
 	return refusal(r, b.add(ctx, r, true))
 }
 
 func refusal(r *rows.Record, err error) error {
-	if err == nil || errors.Is(err, rows.ErrUnavailable) {
+	if err == nil || errors.Is(err, rows.ErrUnavailable) || errors.Is(err, ErrCommitFirst) {
 		return err
 	}
 	return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
@@ -129,58 +170,114 @@ func refusal(r *rows.Record, err error) error {
 
 func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	e := &b.event
-	e.reset(r, b.table.State)
+	e.reset(r, b.table, b.options)
 	if err := b.format.decode(ctx, r, e); err != nil {
 		return err
 	}
-	var p *plan
-	var err error
-	if len(e.changes) > 0 {
-		if p, err = b.plan(e.layout); err != nil {
-			return err
-		}
-		if e.layout.columns != nil && e.changes[0].op != opDelete {
-			e.compareColumns(p)
-		}
+	mark := b.mark(e)
+	settled := e.layout == b.settled && e.at.after(e.State.Altered)
+	if !settled && len(e.changes) > 0 && e.layout.columns != nil {
+		settled = e.compareColumns()
 	}
-	if e.altered != nil && !accepted {
+	if e.altered != nil && !accepted && !e.State.Empty {
 		return e.altered
 	}
-	if p == nil {
-		b.table.State = e.state
-		return nil
+	if e.migrates && (b.set != nil || b.ledger.cleared || !b.migration.admits(e.steps)) {
+		return ErrCommitFirst
 	}
-	for i := range e.changes {
-		c := &e.changes[i]
-		if c.row, err = p.Apply(c.row, &e.arena); err != nil {
-			return err
-		}
-		if e.arena.Size() > maxEventBytes {
-			return errLargeEvent
-		}
-	}
-	if b.set == nil {
-		if b.set, err = merge.NewSet(p.schema, p.key); err != nil {
-			return err
-		}
-		e.state.Key, b.set.Displaced = p.key, b.moves.displaced
+	p, err := b.project(e)
+	if err != nil {
+		return err
 	}
 
 	// Nothing fails from here on.
-	if b.plans[e.layout] == nil {
-		if !p.schema.Equal(b.table.Schema) {
-			clear(b.plans)
-		}
-		remember(b.plans, e.layout, p)
+	if b.settled = nil; settled {
+		b.settled = e.layout
 	}
-	b.table = Table{p.schema, p.lastID, e.state}
-	b.moves.sentMs, b.moves.plan = r.Timestamp, p
-	b.collect(e.changes, p)
+	b.adopt(e, p)
+	if mark != (Mark{}) {
+		b.marks[r.Partition] = mark
+	}
+	b.collect(e, p)
 	return nil
 }
 
-func (b *Batch) collect(changes []change, p *plan) {
-	for n, c := range changes {
+// project arranges the event's rows by the table's schema. The plan is nil if it has none.
+func (b *Batch) project(e *event) (*plan, error) {
+	if len(e.changes) == 0 {
+		return nil, nil
+	}
+	p := b.plans[e.layout]
+	if p == nil || e.migrates {
+		var err error
+		if p, err = newPlan(e.Table, e.layout); err != nil {
+			return nil, err
+		}
+	}
+	for i := range e.changes {
+		for _, row := range []*typed.Value{&e.changes[i].row, &e.changes[i].before} {
+			projected, err := p.Apply(*row, &e.arena)
+			if err != nil {
+				return nil, err
+			}
+			*row = clampColumns(p, projected)
+		}
+		if e.arena.Size() > maxEventBytes {
+			return nil, errLargeEvent
+		}
+	}
+	if b.set == nil {
+		set, err := merge.NewSet(p.schema, p.key)
+		if err != nil {
+			return nil, err
+		}
+		b.set, set.Displaced = set, b.moves.displaced
+		if len(e.State.Key) == 0 {
+			e.State.Key = p.key
+		}
+	}
+	return p, nil
+}
+
+// adopt makes the table that of an event.
+func (b *Batch) adopt(e *event, p *plan) {
+	if e.migrates {
+		b.migration.add(b.table.Schema, e.steps)
+		clear(b.plans)
+	}
+	if p != nil {
+		if b.plans[e.layout] == nil {
+			if !p.schema.Equal(b.table.Schema) {
+				clear(b.plans)
+			}
+			remember(b.plans, e.layout, p)
+		}
+		e.identifyColumns(p)
+		e.Schema, e.LastID, b.moves.plan, b.moves.sentMs = p.schema, p.lastID, p, e.sentMs
+		if !e.layout.keyOnly && e.at.after(e.State.Newest) {
+			e.State.Newest = e.at
+		}
+	}
+	b.table = e.Table
+}
+
+func (b *Batch) collect(e *event, p *plan) {
+	b.load.add(e)
+	switch starts := b.table.State.Snapshot.add(e); {
+	case e.truncates:
+		b.ledger.clear(b.set, Clearing{Stamp: e.stamp()})
+		b.table.State.Empty = b.options.Partitions == 1
+	case starts && b.options.Rebuilding:
+		b.ledger.clear(b.set, Clearing{Stamp: e.stamp(), Snapshot: true})
+	}
+	for n, c := range e.changes {
+		if c.op == opMove {
+			b.moves.add(b.set, c.row, e.changes[n-1].row)
+			continue
+		}
+		if !b.ledger.admitChange(b.set, e, &c, p) {
+			continue
+		}
 		switch c.op {
 		case opUpsert:
 			for i, field := range c.keep {
@@ -191,29 +288,29 @@ func (b *Batch) collect(changes []change, p *plan) {
 			b.set.Insert(c.row)
 		case opDelete:
 			b.set.Delete(c.row)
-		case opMove:
-			b.moves.add(b.set, c.row, changes[n-1].row)
-			continue
 		}
+		b.table.State.Empty = b.table.State.Empty && c.op == opDelete
 		b.moves.changed(b.set, c.row, c.op)
 	}
 }
 
-func (b *Batch) plan(l *layout) (_ *plan, err error) {
-	if p := b.plans[l]; p != nil {
-		return p, nil
-	}
-	p := &plan{columns: map[string]Column{}}
+func newPlan(t Table, l *layout) (_ *plan, err error) {
+	p := &plan{}
 	incoming := typed.Type{Kind: typed.Struct, Fields: slices.Concat(recordFields, l.fields)}
-	if p.schema, p.lastID, err = rows.Evolve(b.table.Schema, incoming, b.table.LastID); err != nil {
+	if p.schema, p.lastID, err = rows.Evolve(t.Schema, incoming, t.LastID); err != nil {
 		return nil, err
 	}
 	if p.Projection, err = rows.Project(p.schema, incoming); err != nil {
 		return nil, err
 	}
-	for i, c := range l.columns {
-		c.ID = p.schema.Fields[p.Column(len(recordFields)+i)].ID
-		p.columns[c.Name] = c
+	for i, f := range l.fields {
+		at := p.Column(len(recordFields) + i)
+		if !isPosition(f) {
+			p.compared = append(p.compared, at)
+		}
+		if hasTime(f.Type) && !slices.Contains(l.key, i) {
+			p.temporal = append(p.temporal, at)
+		}
 	}
 	for _, i := range l.key {
 		if f := l.fields[i]; f.Type.Kind.Nested() {
@@ -221,8 +318,8 @@ func (b *Batch) plan(l *layout) (_ *plan, err error) {
 		}
 		p.key = append(p.key, p.schema.Fields[p.Column(len(recordFields)+i)].ID)
 	}
-	if old := b.table.State.Key; len(old) > 0 && !slices.Equal(slices.Sorted(slices.Values(old)), slices.Sorted(slices.Values(p.key))) {
-		return nil, fmt.Errorf("the primary key changed from %.200q to %.200q; %s", describe(b.table.Schema, old), describe(p.schema, p.key), startOver)
+	if old := t.State.Key; len(old) > 0 && !slices.Equal(slices.Sorted(slices.Values(old)), slices.Sorted(slices.Values(p.key))) {
+		return nil, fmt.Errorf("the primary key changed from %.200q to %.200q", describe(t.Schema, old), describe(p.schema, p.key))
 	}
 	return p, nil
 }
@@ -234,37 +331,4 @@ func describe(schema typed.Type, ids []int) (columns []string) {
 		}
 	}
 	return columns
-}
-
-// Apply writes the files that apply the Batch, as [merge.Set.Apply] does. files are all of the
-// table's data files. It may be called again, also with other files.
-//
-// partitions is the topic's number of them. It matters only for [Canal], whose changed keys cross
-// partitions: these must be read in the order of their records' timestamps. Changes of keys whose
-// order is in doubt are an error that wraps [ErrCannotApply].
-func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.File, opts datafile.Options, partitions int) (_ Result, err error) {
-	result := Result{Table: b.table}
-	if b.set == nil {
-		return result, nil
-	}
-	result.Result, err = b.set.Apply(ctx, dir, b.table.Schema, files, opts)
-	if errors.Is(err, datafile.ErrUnreadable) || errors.Is(err, datafile.ErrInvalidRow) || errors.Is(err, datafile.ErrOutside) {
-		err = fmt.Errorf("%w: %w", ErrCannotApply, err)
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	if partitions == 1 { // Offsets have ordered all changes.
-		return result, nil
-	}
-	if result.Table.State.Moves, err = b.moves.waiting(); err == nil {
-		result.Table.State.Reuses, err = b.moves.reuses.kept()
-	}
-	if err != nil {
-		for _, f := range result.Added {
-			_ = dir.Delete(ctx, f.Location) // Otherwise it is removed as an orphan.
-		}
-		return Result{}, err
-	}
-	return result, nil
 }

@@ -20,18 +20,23 @@ import (
 
 // A harness does what the writer of a table does.
 type harness struct {
-	t      *testing.T
-	format Format
-	dir    datafile.Dir
-	files  []datafile.File
-	table  Table
-	batch  *Batch
-	offset int64
-	sentMs int64
+	t       *testing.T
+	format  Format
+	dir     datafile.Dir
+	files   []datafile.File
+	table   Table
+	batch   *Batch
+	offset  int64
+	sentMs  int64
+	options Options
 }
 
 func newHarness(t *testing.T, format Format) *harness {
-	h := &harness{t: t, format: format, dir: datafile.Dir{Location: "s3://b/t", Store: objstore.NewDirectory(vfs.NewMem(), "/store")}}
+	return newHarnessWith(t, format, Options{Partitions: 3})
+}
+
+func newHarnessWith(t *testing.T, format Format, o Options) *harness {
+	h := &harness{t: t, format: format, options: o, dir: datafile.Dir{Location: "s3://b/t", Store: objstore.NewDirectory(vfs.NewMem(), "/store")}}
 	h.table.Schema, h.table.LastID = NewSchema()
 	h.begin()
 	return h
@@ -46,7 +51,7 @@ func (h *harness) check(err error) {
 
 func (h *harness) begin() {
 	var err error
-	h.batch, err = NewBatch(h.format, h.table)
+	h.batch, err = NewBatch(h.format, h.table, h.options)
 	h.check(err)
 }
 
@@ -56,7 +61,17 @@ func (h *harness) try(partition int, key, value string) error {
 	r := rows.Record{Partition: int32(partition), Offset: h.offset, Timestamp: h.sentMs, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
 	defer clear(r.Key)
 	defer clear(r.Value)
-	return h.batch.Add(h.t.Context(), &r)
+	return h.feed((*Batch).Add, &r)
+}
+
+// feed commits first if the record needs that.
+func (h *harness) feed(add func(*Batch, context.Context, *rows.Record) error, r *rows.Record) error {
+	err := add(h.batch, h.t.Context(), r)
+	if errors.Is(err, ErrCommitFirst) {
+		h.commit()
+		err = add(h.batch, h.t.Context(), r)
+	}
+	return err
 }
 
 func (h *harness) add(key, value string) {
@@ -71,9 +86,21 @@ func (h *harness) refuses(key, value, cause string) {
 	}
 }
 
+func (h *harness) apply() (Result, error) {
+	return h.batch.Apply(h.t.Context(), h.dir, h.files, datafile.Options{})
+}
+
+// differs expects the commit to fail.
+func (h *harness) differs(cause string) {
+	h.t.Helper()
+	if _, err := h.apply(); !errors.Is(err, ErrDiffers) || !strings.Contains(err.Error(), cause) {
+		h.t.Fatalf("got %v, want %q", err, cause)
+	}
+}
+
 func (h *harness) commit() {
 	h.t.Helper()
-	result, err := h.batch.Apply(h.t.Context(), h.dir, h.files, datafile.Options{}, 3)
+	result, err := h.apply()
 	h.check(err)
 	for _, f := range result.Removed {
 		h.files = slices.DeleteFunc(h.files, func(g datafile.File) bool { return g.Location == f.Location })
@@ -84,12 +111,12 @@ func (h *harness) commit() {
 	h.begin()
 }
 
-// expect commits, and compares the rows without recordFields.
+// expect commits, and compares the rows without recordFields and positionField.
 func (h *harness) expect(want ...string) {
 	h.t.Helper()
 	h.commit()
 	var got []string
-	columns := typed.Type{Kind: typed.Struct, Fields: h.table.Schema.Fields[len(recordFields):]}
+	columns := structOf(slices.DeleteFunc(slices.Clone(h.table.Schema.Fields[len(recordFields):]), isPosition)...)
 	for _, f := range h.files {
 		h.check(datafile.Scan(h.t.Context(), h.dir, f, columns, func(row typed.Value) error {
 			got = append(got, columns.Format(row))
@@ -145,11 +172,11 @@ func TestDamagedTable(t *testing.T) {
 	h.commit()
 	h.check(h.dir.Put(t.Context(), h.files[0].Location, make([]byte, h.files[0].Bytes)))
 	h.add("a", "y")
-	if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, 1); !errors.Is(err, ErrCannotApply) {
+	if _, err := h.apply(); !errors.Is(err, ErrCannotApply) {
 		t.Errorf("a corrupt file: %v", err)
 	}
 	h.table.Schema, _ = NewSchema()
-	if _, err := NewBatch(h.format, h.table); !errors.Is(err, ErrCannotApply) {
+	if _, err := NewBatch(h.format, h.table, h.options); !errors.Is(err, ErrCannotApply) {
 		t.Errorf("a dropped key column: %v", err)
 	}
 }
@@ -165,6 +192,8 @@ func FuzzAdd(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value string) {
 		for _, format := range []Format{Debezium(decoder()), Canal("")} {
 			h := newHarness(t, format)
+			h.options.Inexact = true
+			h.begin()
 			_ = h.try(0, key, value)
 			h.commit()
 			_ = h.try(0, key, value)

@@ -6,9 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/valyala/fastjson"
 
@@ -37,13 +35,7 @@ type canalTable struct {
 	byName map[string]int
 }
 
-var (
-	errNotFlat = errors.New("the value is not Canal's flat JSON; set canal.mq.flatMessage=true")
-	errCleared = errors.New("the source table or one of its partitions was truncated, dropped or exchanged, " +
-		"and the binary log does not list the rows; " + startOver)
-
-	partitionDDL = regexp.MustCompile(`(?i)\b(drop|truncate|exchange)\s+partition\b`)
-)
+var errNotFlat = errors.New("the value is not Canal's flat JSON; set canal.mq.flatMessage=true")
 
 func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 	message, err := parseJSON(&f.parser, r.Value)
@@ -51,59 +43,26 @@ func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 		return errNotFlat
 	}
 	e.ms = cmp.Or(message.GetInt64("es"), e.ms)
+	e.at, e.origin = Moment{Ms: e.ms}, fromSeconds
 	source := string(message.GetStringBytes("database")) + "." + string(message.GetStringBytes("table"))
-	ours := source == cmp.Or(f.source, e.state.Source, source)
+	ours := source == cmp.Or(f.source, e.State.Source, source)
 	switch {
 	case message.GetBool("isDdl"), string(message.GetStringBytes("type")) == "QUERY": // as for DROP DATABASE
 		return canalDDL(message, e, ours)
 	case len(message.GetArray("data")) == 0, !ours && f.source != "":
 		return nil
 	case !ours:
-		return fmt.Errorf("the topic has changes of both %.200q and %.200q; create a table for each, and name its source table", e.state.Source, source)
-	case e.ms < e.state.ClearedMs:
+		return fmt.Errorf("the topic has changes of both %.200q and %.200q; create a table for each, and name its source table", e.State.Source, source)
+	case e.ms < e.State.ClearedMs:
 		return errCleared
 	}
-	e.state.Source = source
+	e.State.Source = source
 	t, err := f.table(message)
 	if err != nil {
 		return err
 	}
 	e.layout = &t.layout
 	return t.decodeRows(message, e)
-}
-
-// maxDDLBytes bounds the memory for a statement's tokens.
-const maxDDLBytes = 256 << 10
-
-// canalDDL refuses statements that remove or fill rows. Others show in the types of later rows.
-// ours says that the message's table is the source, but a statement can name further ones.
-func canalDDL(message *fastjson.Value, e *event, ours bool) error {
-	kind, sql := string(message.GetStringBytes("type")), message.GetStringBytes("sql")
-	if len(sql) > maxDDLBytes && ours && kind != "QUERY" {
-		return fmt.Errorf("the statement has more than %d KiB; skip it if it changes no rows", maxDDLBytes>>10)
-	}
-	tokens := sqlTokens(sql[:min(len(sql), maxDDLBytes)])
-	named := namesTable(tokens, string(message.GetStringBytes("database")), e.state.Source)
-	switch {
-	case kind == "RENAME" && named: // Another table may have taken its place, as with gh-ost.
-		e.alter("the source table was renamed or replaced")
-	case kind == "ERASE" && (ours || named), ours && replacesTable(tokens), dropsDatabase(tokens, e.state.Source),
-		ours && (kind == "TRUNCATE" || kind == "ALTER" && partitionDDL.Match(sql)):
-		if len(e.state.Key) > 0 {
-			return errCleared
-		}
-		// Scripts begin with DROP TABLE IF EXISTS. Another partition may still have older rows.
-		e.state.ClearedMs = max(e.state.ClearedMs, e.ms)
-	case ours && slices.Index(tokens, "alter") == 0: // kind may be that of a clause about an index.
-		filled, null := addedColumns(tokens)
-		for _, name := range null {
-			e.clearColumn(columnName(name))
-		}
-		for _, name := range filled {
-			e.fillColumn(columnName(name))
-		}
-	}
-	return nil
 }
 
 func (f *canal) table(message *fastjson.Value) (*canalTable, error) {
@@ -120,7 +79,7 @@ func (f *canal) table(message *fastjson.Value) (*canalTable, error) {
 	t := &canalTable{byName: map[string]int{}}
 	message.GetObject("mysqlType").Visit(func(name []byte, v *fastjson.Value) {
 		column := parseMySQLType(string(v.GetStringBytes()))
-		t.columns = append(t.columns, Column{Name: columnName(strings.ToLower(string(name))), Form: column.form})
+		t.columns = append(t.columns, Column{Name: canalName(string(name)), Form: column.form})
 		t.byName[string(name)] = len(t.fields)
 		t.fields, t.types = append(t.fields, typed.Field{Name: string(name), Type: column.typ}), append(t.types, column)
 	})
@@ -156,11 +115,11 @@ func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
 		if err := t.decodeColumns(row, after, &e.arena); err != nil {
 			return err
 		}
-		if len(old) > 0 && t.keyChanged(old[i], row) {
-			e.changes[len(e.changes)-1].op = opInsert
-			before := e.add(opMove)
-			copy(before, after)
-			if err := t.decodeColumns(old[i], before, &e.arena); err != nil {
+		switch e.last().isNew = op == opInsert; {
+		case op == opDelete:
+			copy(e.addBefore(), after)
+		case len(old) > 0:
+			if err := t.decodeOld(old[i], row, after, e); err != nil {
 				return err
 			}
 		}
@@ -169,6 +128,24 @@ func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
 		}
 	}
 	return nil
+}
+
+// decodeOld takes the changed columns of the last change, which has set a row to after.
+func (t *canalTable) decodeOld(old, row *fastjson.Value, after []typed.Value, e *event) error {
+	if !t.keyChanged(old, row) {
+		before := e.addBefore()
+		copy(before, after)
+		return t.decodeColumns(old, before, &e.arena)
+	}
+	e.last().op, e.last().isNew = opInsert, true
+	before := e.add(opMove)
+	copy(before, after)
+	err := t.decodeColumns(old, before, &e.arena)
+	if e.options.Partitions == 1 { // Offsets order all changes.
+		e.last().op = opDelete
+		copy(e.addBefore(), before)
+	}
+	return err
 }
 
 // keyChanged compares the values, since old also has the columns that changed in an earlier row.

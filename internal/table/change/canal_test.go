@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"ottla/internal/table/datafile"
 )
 
 // flat returns a change of shop.orders, whose columns are id and v.
@@ -169,7 +167,7 @@ func TestKeyChangedBack(t *testing.T) {
 		h.add("", flat("INSERT", 1, "int", `[{"id":"1"}]`, "null"))
 		h.check(h.try(c.partition, "", flat("UPDATE", 1, "int", `[{"id":"2"}]`, `[{"id":"1"}]`)))
 		h.add("", flat("UPDATE", c.second, "int", `[{"id":"1"}]`, `[{"id":"2"}]`))
-		if _, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, 2); !errors.Is(err, c.want) {
+		if _, err := h.apply(); !errors.Is(err, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		} else if err == nil {
 			h.expect("{id: 1, v: null}")
@@ -187,9 +185,9 @@ func TestWaitingMovesAreBounded(t *testing.T) {
 		sentMs     int64
 		want       error
 	}{{1, 0, nil}, {2, moveMs, errTooManyMoves}, {2, moveMs + 1, nil}} {
-		h.sentMs = c.sentMs
+		h.sentMs, h.batch.options.Partitions = c.sentMs, c.partitions
 		h.add("", flat("INSERT", 3600, "int", `[{"id":"0"}]`, "null"))
-		if result, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, c.partitions); !errors.Is(err, c.want) || len(result.Table.State.Moves) > 0 {
+		if result, err := h.apply(); !errors.Is(err, c.want) || len(result.Table.State.Moves) > 0 {
 			t.Errorf("%+v: %d moves wait: %v", c, len(result.Table.State.Moves), err)
 		}
 	}

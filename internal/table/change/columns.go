@@ -5,33 +5,52 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/internal/schema/typed"
 	"ottla/internal/table/rows"
 )
 
 // ErrAltered is wrapped, beside [ErrCannotApply], by the error for a record which shows that the
 // database has changed rows without sending them. See [Batch.Accept].
-var ErrAltered = errors.New("the topic lacks the new values of older rows; resume with --skip-record, " +
-	"which here loses no record, and then have the connector send all rows again")
+var ErrAltered = errors.New("the topic lacks the new values of older rows")
 
-// A Column is the history of a column of the source table. Partitions are read in any order, so
-// only its time tells whether a row without the column precedes its addition or follows its
-// removal.
+// A Column is the history of a column of the source table. Partitions are read in any order, and
+// connectors repeat changes. So only its moment tells whether a row without the column precedes
+// its addition or follows its removal.
 type Column struct {
 	Name string `json:"n"`
-	ID   int    `json:"i,omitempty"` // in the table; 0 until a row has the column
-	// SinceMs is a time at which the column existed, and DroppedMs a later one at which it did not.
-	SinceMs   int64 `json:"s"`
-	DroppedMs int64 `json:"d,omitempty"`
-	// Filled says that adding the column may have given values to the existing rows.
-	Filled bool `json:"f,omitempty"`
-	// Partial says that the table has taken a row without the column.
+	ID   int    `json:"i,omitempty"` // in the table; 0 until that has the column
+	// The column existed at the moment "since", and did not at the later one "dropped".
+	SinceMs         int64 `json:"s"`
+	SincePosition   int64 `json:"sp,omitempty"`
+	DroppedMs       int64 `json:"d,omitempty"`
+	DroppedPosition int64 `json:"dp,omitempty"`
+	// Filled says that adding the column may have given values to the existing rows. Default is
+	// that value, or null if it is not known.
+	Filled  bool     `json:"f,omitempty"`
+	Default Constant `json:"v,omitzero"`
+	// Partial says that the table has a row from before the column, with null in it.
 	Partial bool `json:"p,omitempty"`
 	// Form is that of the newest rows, and FormMs the time of one of them, if later than SinceMs.
-	Form   Form  `json:"o,omitzero"`
-	FormMs int64 `json:"t,omitempty"`
+	Form         Form  `json:"o,omitzero"`
+	FormMs       int64 `json:"t,omitempty"`
+	FormPosition int64 `json:"tp,omitempty"`
 	// Converted says that a user has accepted a change of the Form.
 	Converted bool `json:"c,omitempty"`
+	// Unseen says that only a statement has shown the column, so its Form is not known.
+	Unseen bool `json:"u,omitempty"`
+	// Ordinal is the column's place in the newest rows, from 1.
+	Ordinal int `json:"x,omitempty"`
+	// Former is the name that the column had up to Renamed.
+	Former  string `json:"w,omitempty"`
+	Renamed Moment `json:"r,omitzero"`
+	// Replaced is a moment after an earlier column of this name was dropped.
+	Replaced Moment `json:"e,omitzero"`
 }
+
+func (c Column) since() Moment   { return Moment{c.SinceMs, c.SincePosition} }
+func (c Column) dropped() Moment { return Moment{c.DroppedMs, c.DroppedPosition} }
+func (c Column) formed() Moment  { return later(c.since(), Moment{c.FormMs, c.FormPosition}) }
+func (c Column) live() bool      { return c.ID != 0 && c.DroppedMs == 0 }
 
 // A Form tells apart the types of a database that share a column of the table.
 type Form struct {
@@ -50,9 +69,15 @@ func hasRows(known []Column) bool {
 	return slices.ContainsFunc(known, func(c Column) bool { return c.ID != 0 })
 }
 
+func indexOf(columns []Column, name string) int {
+	return slices.IndexFunc(columns, func(c Column) bool { return c.Name == name })
+}
+
 const (
-	addedWithValues = "the column %q was added, and may have a default"
+	addedWithValues = "the column %q was added with values that no constant gives"
 	addedAgain      = "the column %q was dropped and added again"
+	retyped         = "the column %q has changed its type, and its values may have been converted"
+	maybeRenamed    = "the column %q may have been renamed to %q"
 )
 
 // alter notes the first reason for [ErrAltered].
@@ -64,124 +89,272 @@ func (e *event) alter(format string, args ...any) {
 
 // setColumn replaces or appends a column. The Batch's own State stays as it is.
 func (e *event) setColumn(i int, c Column) {
-	if i < len(e.state.Columns) && e.state.Columns[i] == c {
+	if i < len(e.State.Columns) && e.State.Columns[i] == c {
 		return
 	}
+	e.ownColumns()
+	e.State.Columns = slices.Replace(e.State.Columns, i, min(i+1, len(e.State.Columns)), c)
+}
+
+func (e *event) ownColumns() {
 	if !e.ownsColumns {
-		e.state.Columns, e.ownsColumns = slices.Clone(e.state.Columns), true
-	}
-	e.state.Columns = slices.Replace(e.state.Columns, i, min(i+1, len(e.state.Columns)), c)
-}
-
-// compareColumns adds the columns of the event's rows to the history.
-func (e *event) compareColumns(p *plan) {
-	known, matched, vanished := e.state.Columns, 0, ""
-	hadRows := hasRows(known)
-	for i, c := range known {
-		if seen, ok := p.columns[c.Name]; ok {
-			matched++
-			e.setColumn(i, e.withColumn(c, seen))
-			continue
-		}
-		if c.ID != 0 && c.DroppedMs == 0 {
-			vanished = c.Name
-		}
-		e.setColumn(i, e.withoutColumn(c))
-	}
-	if matched == len(p.columns) {
-		return
-	}
-	for _, c := range e.layout.columns {
-		switch {
-		case slices.ContainsFunc(e.state.Columns, func(k Column) bool { return k.Name == c.Name }):
-			continue
-		case vanished != "":
-			e.alter("the column %q may have been renamed to %q", vanished, c.Name)
-		case hadRows && c.Filled:
-			e.alter(addedWithValues, c.Name)
-		}
-		c.ID, c.SinceMs, c.Partial = p.columns[c.Name].ID, e.ms, hadRows
-		e.setColumn(len(e.state.Columns), c)
+		e.State.Columns, e.ownsColumns = slices.Clone(e.State.Columns), true
 	}
 }
 
-// withColumn returns c after a row that has it with the ID and the Form of seen.
-func (e *event) withColumn(c, seen Column) Column {
+// compareColumns adds the columns of the event's rows to the history. Newer columns than the
+// table's migrate that, and older ones are made to conform. It reports whether they are the same.
+func (e *event) compareColumns() (same bool) {
+	before, l := e.State.Columns, e.layout
+	c := conformation{layout: l, fields: slices.Clone(l.fields), columns: slices.Clone(l.columns)}
+	e.useFormerNames(&c)
+	hadRows := hasRows(before)
+	if hadRows && !l.keyOnly {
+		e.findRenames(&c)
+	}
+	for i, seen := range c.columns {
+		switch at := indexOf(e.State.Columns, seen.Name); {
+		case c.fields[i].Name == "":
+		case at >= 0 && e.State.Columns[at].ID != 0:
+			e.withColumn(at, &c, i)
+		case !l.keyOnly:
+			e.withNewColumn(at, &c, i, hadRows)
+		}
+	}
+	for at, known := range e.State.Columns {
+		if !l.keyOnly && indexOf(c.columns, known.Name) < 0 {
+			e.withoutColumn(at, &c)
+		}
+	}
+	e.conform(&c)
+	if !slices.Equal(before, e.State.Columns) {
+		e.State.Altered = later(e.State.Altered, e.at)
+		return false
+	}
+	return e.layout == l && !c.older
+}
+
+// late reports whether the event may be older than rows that the table has.
+func (e *event) late() bool {
+	return e.State.Newest.after(e.at) && (e.options.Partitions > 1 || e.origin == fromLog && e.trust != trusted)
+}
+
+// useFormerNames gives the columns of a row from before a rename their names of today.
+func (e *event) useFormerNames(c *conformation) {
+	for _, known := range e.State.Columns {
+		from, to := indexOf(c.columns, known.Former), indexOf(c.columns, known.Name)
+		if known.Former == "" || from < 0 || e.at.after(known.Renamed) {
+			continue
+		}
+		reused := indexOf(e.State.Columns, known.Former)
+		if to >= 0 && reused >= 0 && e.State.Columns[reused].live() {
+			continue // The statement has also added a column of the former name.
+		}
+		if to >= 0 {
+			c.drop(to)
+		}
+		if f, ok := e.field(known.ID); ok {
+			c.rename(from, known.Name, f.Name)
+		}
+	}
+}
+
+// findRenames looks for a column that has taken the place of another. A database appends a new
+// column unless told otherwise, so only for the last ones the old row must confirm a rename.
+func (e *event) findRenames(c *conformation) {
+	unknown := func(seen Column) bool { return seen.Name != "" && indexOf(e.State.Columns, seen.Name) < 0 }
+	for i, seen := range c.columns {
+		if !unknown(seen) {
+			continue
+		}
+		for at, known := range e.State.Columns {
+			old, ok := e.field(known.ID)
+			if !ok || !known.live() || indexOf(c.columns, known.Name) >= 0 {
+				continue
+			}
+			samePlace, sameType := known.Ordinal == i+1, old.Type.String() == c.fields[i].Type.String()
+			inner := slices.ContainsFunc(c.columns[i+1:], func(next Column) bool { return !unknown(next) })
+			if samePlace && sameType && !e.late() && (inner || e.confirms(i, seen.Default)) {
+				e.renameColumn(at, seen.Name, c.fields[i].Name)
+				break
+			}
+			if (samePlace || sameType || known.Ordinal == 0) && !e.disproves(i, seen) {
+				e.alter(maybeRenamed, known.Name, seen.Name)
+			}
+		}
+	}
+}
+
+// confirms reports whether the event's old row will be compared, and has a value in a field that a
+// new column with this default would not have. A wrong guess about the field then shows.
+func (e *event) confirms(field int, fill Constant) bool {
+	old := item(e.changes[0].before, len(recordFields)+field)
+	return e.trust == trusted && old.Valid && constantOf(old) != fill
+}
+
+// disproves reports whether the old row has the constant default of a new column in a field.
+func (e *event) disproves(field int, seen Column) bool {
+	return seen.Default.Valid && constantOf(item(e.changes[0].before, len(recordFields)+field)) == seen.Default
+}
+
+// withNewColumn takes a field that the table lacks. at is its place in the history, or -1.
+func (e *event) withNewColumn(at int, c *conformation, i int, hadRows bool) {
+	next := c.columns[i]
+	next.SinceMs, next.SincePosition, next.Ordinal = e.at.Ms, e.at.Position, i+1
+	if at < 0 {
+		at = len(e.State.Columns)
+	} else { // A statement has announced it.
+		next.Filled, next.Partial = e.State.Columns[at].Filled, e.State.Columns[at].Partial
+	}
+	// A column that is NOT NULL has got a zero from MySQL itself, or from a default that was
+	// dropped at once. A function hardly gives that, so one old row shows it.
+	old := item(e.changes[0].before, len(recordFields)+i)
+	if hadRows && next.Filled && !next.Default.Valid && e.trust == trusted && old.Valid && isZero(old) && !hasTime(c.fields[i].Type) {
+		next.Default = constantOf(old)
+	}
 	switch {
-	case c.ID == 0:
-	case c.ID != seen.ID && c.Partial && e.ms <= c.SinceMs: // an older row, after the change was accepted
-		return c
-	case c.ID != seen.ID:
-		e.alter("the column %q has changed its type, and continues under a name such as %q", c.Name, c.Name+"__2")
-		if c.Partial = true; e.ms < c.SinceMs {
-			return c
-		}
-	case c.DroppedMs != 0 && e.ms > c.DroppedMs:
-		e.alter(addedAgain, c.Name)
-	case c.Form != seen.Form:
-		return e.withForm(c, seen.Form)
+	case !hadRows || next.Partial:
+	case next.Default.Valid && !e.late():
+		next.ID = e.replaceField(0, c.fields[i], step{fill: next.Default})
+	case next.Filled:
+		e.alter(addedWithValues, next.Name)
+		fallthrough
 	default:
-		return c
+		next.Partial = true
 	}
-	c.ID, c.Form, c.SinceMs, c.DroppedMs = seen.ID, seen.Form, e.ms, 0
-	return c
+	e.setColumn(at, next)
+}
+
+// withColumn takes a field that the table has.
+func (e *event) withColumn(at int, c *conformation, i int) {
+	known, seen, f := e.State.Columns[at], c.columns[i], c.fields[i]
+	old, ok := e.field(known.ID)
+	switch {
+	case !ok: // Another engine has dropped it.
+		known.ID = 0
+	case c.layout.keyOnly:
+		if !fits(old, f) && known.FormMs != 0 { // A tombstone has no moment in the source.
+			known = e.convertRow(known, old, c, i)
+		}
+	case known.DroppedMs != 0 && e.at.after(known.dropped()):
+		known = e.addAgain(known, c, i)
+	case known.Replaced.after(e.at):
+		c.set(i, old, known.Default)
+	case !fits(old, f):
+		if order := e.at.compare(known.formed()); order > 0 || order == 0 && known.FormMs == 0 {
+			known = e.convertColumn(known, old, c, i)
+		} else {
+			known = e.convertRow(known, old, c, i)
+		}
+	case known.Unseen:
+		known.Form, known.Unseen = seen.Form, false
+	case known.Form != seen.Form:
+		known, c.older = e.withForm(known, seen.Form), true
+	}
+	if c.older = c.older || known.DroppedMs != 0; !c.layout.keyOnly && !e.State.Newest.after(e.at) {
+		known.Ordinal = i + 1
+	}
+	e.setColumn(at, known)
+}
+
+// addAgain replaces a dropped column with a new one of its name.
+func (e *event) addAgain(known Column, c *conformation, i int) Column {
+	next := c.columns[i]
+	next.SinceMs, next.SincePosition, next.Replaced = e.at.Ms, e.at.Position, known.dropped()
+	// Rows that were read out of order can look the same, so the old row must be compared.
+	if e.trust != trusted || !e.changes[0].before.Valid || next.Filled && !next.Default.Valid {
+		e.alter(addedAgain, known.Name)
+	}
+	next.ID, next.Partial = e.replaceField(known.ID, c.fields[i], step{fill: next.Default}), !next.Default.Valid
+	return next
+}
+
+// convertColumn gives a column the type of a newer row.
+func (e *event) convertColumn(known Column, old typed.Field, c *conformation, i int) Column {
+	seen, f := c.columns[i], c.fields[i]
+	convert, certain := conversion(old.Type, f.Type)
+	certain = certain && (known.Form == Form{} && seen.Form == Form{} || f.Type.Kind == typed.Decimal || known.Unseen)
+	s := step{from: known.ID, convert: convert}
+	if convert == nil || !certain && !e.confirms(i, Constant{}) {
+		e.alter(retyped, known.Name)
+		s, known.Partial, known.Converted = step{}, true, true
+	}
+	known.Default = s.apply(known.Default)
+	known.ID = e.replaceField(known.ID, f, s)
+	known.Form, known.FormMs, known.FormPosition, known.Unseen = seen.Form, e.at.Ms, e.at.Position, false
+	return known
+}
+
+// convertRow gives a field of an older row the column's type.
+func (e *event) convertRow(known Column, old typed.Field, c *conformation, i int) Column {
+	if convert, _ := conversion(c.fields[i].Type, old.Type); convert != nil {
+		c.convert(i, old, convert)
+		return known
+	}
+	if !known.Converted {
+		e.alter(retyped, known.Name)
+	}
+	c.set(i, old, Constant{})
+	known.Converted = true
+	return known
 }
 
 // withForm returns c after a row that has it in another form.
 func (e *event) withForm(c Column, f Form) Column {
 	var converted bool
-	if since := max(c.SinceMs, c.FormMs); e.ms > since || e.ms == since && !c.Converted && f.holds(c.Form) {
-		converted, c.Form, c.FormMs = !f.holds(c.Form), f, e.ms
+	if order := e.at.compare(c.formed()); order > 0 || order == 0 && !c.Converted && f.holds(c.Form) {
+		converted, c.Form, c.FormMs, c.FormPosition = !f.holds(c.Form), f, e.at.Ms, e.at.Position
 	} else {
 		converted = !c.Converted && !c.Form.holds(f)
 	}
 	if converted {
-		e.alter("the column %q has changed its type, and its values may have been converted", c.Name)
+		e.alter(retyped, c.Name)
 		c.Converted = true
 	}
 	return c
 }
 
-// withoutColumn returns c after a row that lacks it.
-func (e *event) withoutColumn(c Column) Column {
-	switch {
-	case e.ms <= c.SinceMs:
-		if c.Filled && !c.Partial {
-			e.alter(addedWithValues, c.Name)
+// withoutColumn takes a column that the event's rows lack.
+func (e *event) withoutColumn(at int, c *conformation) {
+	known := e.State.Columns[at]
+	f, exists := e.field(known.ID)
+	switch older := !e.at.after(known.since()); {
+	case older && exists && known.Default.Valid:
+		c.add(f, known.Default)
+	case older:
+		if known.Filled && !known.Partial {
+			e.alter(addedWithValues, known.Name)
 		}
-		c.Partial = true
-	case c.DroppedMs == 0:
-		c.DroppedMs = e.ms
+		known.Partial, c.older = true, c.older || known.DroppedMs == 0
+	case known.DroppedMs != 0:
+	case e.late() && known.ID != 0:
+		e.alter(addedAgain, known.Name)
+		c.older = true
+	default:
+		dropped := later(e.at, e.State.Newest)
+		known.DroppedMs, known.DroppedPosition = dropped.Ms, dropped.Position
 	}
-	return c
+	e.setColumn(at, known)
 }
 
-// clearColumn takes a statement that adds a column without values. If an earlier row has the
-// column and no row lacks it, only the statement shows that it was dropped.
-func (e *event) clearColumn(name string) {
-	for i, c := range e.state.Columns {
-		if c.Name == name && c.ID != 0 && c.DroppedMs == 0 && c.SinceMs < e.ms {
-			e.alter(addedAgain, name)
-			c.SinceMs = e.ms
-			e.setColumn(i, c)
+// identifyColumns gives the history the field ids of the columns that a plan has added.
+func (e *event) identifyColumns(p *plan) {
+	if !e.ownsColumns {
+		return
+	}
+	for i, seen := range e.layout.columns {
+		if at := indexOf(e.State.Columns, seen.Name); at >= 0 && e.State.Columns[at].ID == 0 {
+			e.State.Columns[at].ID = p.schema.Fields[p.Column(len(recordFields)+i)].ID
 		}
 	}
 }
 
-// fillColumn takes a statement that adds a column with values. Later rows may have been read.
-func (e *event) fillColumn(name string) {
-	known := e.state.Columns
-	c := Column{Name: name, SinceMs: e.ms, Partial: hasRows(known)}
-	i := slices.IndexFunc(known, func(c Column) bool { return c.Name == name })
-	if i < 0 {
-		i = len(known)
-	} else {
-		c = known[i]
-	}
-	if c.Filled = true; c.Partial || c.ID != 0 && c.SinceMs < e.ms {
-		e.alter(addedWithValues, name)
-	}
-	if i < rows.MaxColumns {
-		e.setColumn(i, c)
-	}
+// fits reports whether a column takes the values of a field, perhaps by widening.
+func fits(column, f typed.Field) bool {
+	evolved, _, err := rows.Evolve(structOf(column), structOf(f), column.ID)
+	return err == nil && len(evolved.Fields) == 1
+}
+
+func structOf(fields ...typed.Field) typed.Type {
+	return typed.Type{Kind: typed.Struct, Fields: fields}
 }

@@ -13,9 +13,10 @@ import (
 // alters adds a record of a second, and accepts its ErrAltered. An empty cause expects none.
 func (h *harness) alters(second int, key, value, cause string) {
 	h.t.Helper()
-	r := &rows.Record{Timestamp: int64(second) * 1000, Key: []byte(key), Value: []byte(value)}
+	h.offset++
+	r := &rows.Record{Offset: h.offset, Timestamp: int64(second) * 1000, Key: []byte(key), Value: []byte(value)}
 	if cause == "" {
-		h.check(h.batch.Add(h.t.Context(), r))
+		h.check(h.feed((*Batch).Add, r))
 		h.commit()
 		return
 	}
@@ -25,7 +26,7 @@ func (h *harness) alters(second int, key, value, cause string) {
 		}
 		h.commit()
 	}
-	h.check(h.batch.Accept(h.t.Context(), r))
+	h.check(h.feed((*Batch).Accept, r))
 	h.commit()
 }
 
@@ -33,7 +34,7 @@ func TestAlteredColumns(t *testing.T) {
 	const (
 		plain    = `,{"field":"v","type":"int32","optional":true}`
 		wide     = `,{"field":"v","type":"int64","optional":true}`
-		text     = `,{"field":"v","type":"string","optional":true}`
+		flag     = `,{"field":"v","type":"boolean","optional":true}`
 		filled   = `,{"field":"v","type":"int32","optional":true,"default":7}`
 		required = `,{"field":"v","type":"int32","optional":false}`
 		other    = `,{"field":"w","type":"int32","optional":true}`
@@ -43,11 +44,12 @@ func TestAlteredColumns(t *testing.T) {
 		fields, cause string
 	}{
 		"added and widened":      {{1, "", ""}, {3, plain, ""}, {2, "", ""}, {5, wide, ""}, {4, plain, ""}},
-		"default":                {{1, "", ""}, {3, filled, "default"}, {2, "", ""}, {4, filled, ""}},
-		"not null":               {{1, "", ""}, {2, required, "default"}},
-		"default, read first":    {{3, filled, ""}, {1, "", "default"}, {2, "", ""}, {4, filled, ""}},
-		"other type":             {{1, plain, ""}, {3, text, "type"}, {2, plain, ""}, {4, text, ""}, {5, plain, "type"}},
-		"other type, read first": {{3, text, ""}, {1, plain, "type"}, {4, text, ""}, {2, plain, ""}},
+		"default":                {{1, "", ""}, {3, filled, ""}, {2, "", ""}, {4, filled, ""}},
+		"not null":               {{1, "", ""}, {2, required, "no constant"}},
+		"default, read first":    {{3, filled, ""}, {1, "", ""}, {2, "", ""}, {4, filled, ""}},
+		"not null, read first":   {{3, required, ""}, {1, "", "no constant"}, {2, "", ""}, {4, required, ""}},
+		"other type":             {{1, plain, ""}, {3, flag, "type"}, {2, plain, ""}, {4, flag, ""}, {5, plain, "type"}},
+		"other type, read first": {{3, flag, ""}, {1, plain, "type"}, {4, flag, ""}, {2, plain, ""}},
 		"renamed":                {{1, plain, ""}, {3, other, "renamed"}, {2, plain, ""}, {4, other, ""}},
 		"dropped":                {{1, filled, ""}, {3, "", ""}, {2, filled, ""}, {4, other, ""}, {5, other + plain, "again"}},
 	} {
@@ -64,7 +66,7 @@ func TestAddedAvroColumn(t *testing.T) {
 	const envelope = `{"type":"record","name":"E","fields":[{"name":"before","type":["null",{"type":"record","name":"V","fields":[
 		{"name":"id","type":"int"}%s]}]},{"name":"after","type":["null","V"]},{"name":"op","type":"string"}]}`
 	for _, c := range []struct{ field, value, cause string }{
-		{`["null","int"],"default":null`, "\x00", ""}, {`["int","null"],"default":7`, "\x02", "default"}, {`"int"`, "\x00", "default"},
+		{`["null","int"],"default":null`, "\x00", ""}, {`["int","null"],"default":7`, "\x02", ""}, {`"int"`, "\x00", "no constant"},
 	} {
 		h := newHarness(t, Debezium(decoder(fmt.Sprintf(envelope, ""), fmt.Sprintf(envelope, `,{"name":"v","type":`+c.field+`}`))))
 		h.alters(1, idKey(1), framed(1, "\x00\x02\x02\x02c"), "")
@@ -77,7 +79,7 @@ func TestCanalDDL(t *testing.T) {
 	old := flat("INSERT", 1, "int", `[{"id":"1"}]`, "null")
 	messages := map[rune]string{
 		'o': old, 'n': strings.Replace(old, `"mysqlType":{`, `"mysqlType":{"W":"int",`, 1),
-		'a': ddl("ALTER", 1, "ALTER TABLE orders ADD w int DEFAULT 7"),
+		'a': ddl("ALTER", 1, "ALTER TABLE orders ADD w int DEFAULT (rand())"),
 		'r': strings.Replace(ddl("RENAME", 1, "RENAME TABLE `orders` TO gone, ghost TO `orders`"), `"table":"orders"`, `"table":"gone"`, 1),
 		'x': otherTable(ddl("RENAME", 1, "RENAME TABLE users TO gone")),
 	}
@@ -91,16 +93,31 @@ func TestCanalDDL(t *testing.T) {
 	}
 }
 
-func TestFilledColumns(t *testing.T) {
+func TestAlterations(t *testing.T) {
 	for clauses, want := range map[string]string{
-		"ADD coupon VARCHAR(20) AFTER customer, MODIFY quantity BIGINT NOT NULL, MODIFY price DECIMAL(20,2)": "",
-		"ADD a int DEFAULT NULL COMMENT 'it''s not null' /* default 1 */, ADD `default` int -- as x":         "",
-		"ADD CONSTRAINT c CHECK (a IS NOT NULL), ALTER a SET DEFAULT 1, ADD, ADD (":                          "",
-		"ADD COLUMN IF NOT EXISTS a int, ADD COLUMN `B` decimal(9,2) DEFAULT 0, ADD 名 int NOT NULL":          "b 名",
-		"ADD (a enum('x,',')') DEFAULT ')', b int, c int AS (b+1)), ADD d int /*!50100 DEFAULT 1 */":         "a c d",
+		"ADD coupon VARCHAR(20) AFTER customer, MODIFY quantity BIGINT NOT NULL, MODIFY price DECIMAL(20,2)":       "coupon",
+		"ADD a int DEFAULT NULL COMMENT 'it''s not null' /* default 1 */, ADD `default` int -- as x":               "a default",
+		"ADD CONSTRAINT c CHECK (a IS NOT NULL), ALTER a SET DEFAULT 1, RENAME INDEX a TO b, ADD, ADD (":           "",
+		"ADD COLUMN IF NOT EXISTS a int, ADD COLUMN `B` decimal(9,2) DEFAULT -1.5, ADD 名 int NOT NULL":             "a B=-1.50 名=0",
+		"ADD (a enum('x,',')') DEFAULT ')', b int, c int AS (b+1)), ADD d int /*!50100 DEFAULT 1 */":               `a=")" b c=? d=1`,
+		"ADD a text DEFAULT 'Yes', ADD b bool DEFAULT TRUE, ADD c enum('X','y') NOT NULL, ADD d char NOT NULL":     `a="Yes" b=1 c="X" d=""`,
+		"ADD a datetime DEFAULT now(), ADD b text DEFAULT 'it''s', ADD c int DEFAULT 1.5, ADD d int DEFAULT (1+1)": "a=? b=? c=? d=?",
+		"DROP Price, CHANGE Cents Price int, RENAME COLUMN `a` TO `b`":                                             "Cents>Price a>b",
 	} {
-		filled, _ := addedColumns(sqlTokens([]byte("ALTER TABLE t " + clauses)))
-		if got := strings.Join(filled, " "); got != want {
+		renames, added := alterations(sqlTokens([]byte("ALTER TABLE t " + clauses)))
+		var got []string
+		for _, r := range renames {
+			got = append(got, r.from+">"+r.to)
+		}
+		for _, a := range added {
+			if a.value.Valid {
+				a.name += "=" + a.typ.Format(a.value)
+			} else if a.filled {
+				a.name += "=?"
+			}
+			got = append(got, a.name)
+		}
+		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %q, want %s", clauses, got, cmp.Or(want, "none"))
 		}
 	}

@@ -13,36 +13,55 @@ import (
 // Debezium is the format of Debezium's relational connectors. See [rows.Decoder.Envelope] for the
 // forms of its records. Source: io.debezium.data.Envelope.
 func Debezium(d *rows.Decoder) Format {
-	return &debezium{decoder: d, layouts: map[[2]*typed.Type]*layout{}}
+	return &debezium{decoder: d, layouts: map[layoutKey]*layout{}, deletes: map[int32]Stamp{}}
 }
 
 type debezium struct {
 	decoder *rows.Decoder
-	layouts map[[2]*typed.Type]*layout // by the types of the key and of the row
+	layouts map[layoutKey]*layout
+	deletes map[int32]Stamp // the last of each partition, with its moment in the source
 }
 
-var errNoEnvelope = errors.New(`the value is not a Debezium envelope with "op" and a struct "after"`)
+type layoutKey struct {
+	key, row   *typed.Type
+	positioned bool
+}
+
+var (
+	errNoEnvelope = errors.New(`the value is not a Debezium envelope with "op" and a struct "after"`)
+	errMerged     = errors.New("a source table was truncated, and the topic has the rows of several")
+)
 
 func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
-	value, err := f.decoder.Envelope(ctx, r, &e.arena)
+	envelope, err := f.decoder.Envelope(ctx, r, &e.arena)
 	if err != nil {
 		return fmt.Errorf("value: %w", err)
 	}
-	if !value.Value.Valid {
+	if !envelope.Value.Valid {
+		if d, ok := f.deletes[r.Partition]; ok && d.Offset == r.Offset-1 {
+			e.at = d.Moment
+		}
 		return f.change(ctx, r, opDelete, rows.Datum{}, e)
 	}
-	switch op := member(value, "op").Value.Bytes; string(op) {
+	op := member(envelope, "op").Value.Bytes
+	if string(op) == "m" { // a logical decoding message
+		return nil
+	}
+	readSource(member(envelope, "source"), string(op) == "r", e)
+	switch string(op) {
 	case "c", "r", "u":
-		if !isStruct(member(value, "after")) {
+		if !isStruct(member(envelope, "after")) {
 			return errNoEnvelope
 		}
-		return f.change(ctx, r, opUpsert, value, e)
+		return f.change(ctx, r, opUpsert, envelope, e)
 	case "d":
-		return f.change(ctx, r, opDelete, rows.Datum{}, e)
-	case "m": // a logical decoding message
-		return nil
+		f.deletes[r.Partition] = Stamp{e.at, r.Partition, r.Offset}
+		return f.change(ctx, r, opDelete, envelope, e)
 	case "t":
-		return errors.New("the source table was truncated, which has no order across partitions; " + startOver)
+		if e.truncates = true; e.State.Merged {
+			return errMerged
+		}
+		return nil
 	case "":
 		return errNoEnvelope
 	default:
@@ -52,20 +71,19 @@ func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
 
 func isStruct(d rows.Datum) bool { return d.Value.Valid && d.Type.Kind == typed.Struct }
 
-// member returns a field of a struct, or null.
+// member returns a field of a struct. Its type is nil if there is none.
 func member(d rows.Datum, name string) rows.Datum {
-	if i := d.Type.Index(name); i >= 0 && isStruct(d) {
+	if d.Type == nil || !isStruct(d) {
+		return rows.Datum{}
+	}
+	if i := d.Type.Index(name); i >= 0 {
 		return rows.Datum{Type: &d.Type.Fields[i].Type, Value: d.Value.Items[i]}
 	}
 	return rows.Datum{}
 }
 
-// change adds a change of the record's key. envelope is zero for a delete.
+// change adds a change of the record's key. envelope is zero for a tombstone.
 func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, envelope rows.Datum, e *event) error {
-	var row rows.Datum
-	if op == opUpsert {
-		row = member(envelope, "after")
-	}
 	key, err := f.decoder.Key(ctx, r, &e.arena)
 	switch {
 	case err != nil:
@@ -75,53 +93,79 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, env
 	case !isStruct(key) || len(key.Type.Fields) == 0:
 		return errors.New("the key is not a struct of the primary key's columns; remove the connector's transformation of keys")
 	}
-	types := [2]*typed.Type{key.Type, row.Type}
-	if e.layout = f.layouts[types]; e.layout == nil {
-		e.layout = debeziumLayout(key.Type, row.Type)
-		if op == opUpsert {
-			declared := f.declarations(envelope.Type)
-			for _, field := range row.Type.Fields {
-				e.layout.columns = append(e.layout.columns, declared[field.Name].column(field))
-			}
-		}
-		remember(f.layouts, types, e.layout)
+	row, before := member(envelope, "after"), member(envelope, "before")
+	if row.Type != nil && row.Type.Kind != typed.Struct || op == opDelete && before.Type == nil {
+		row = rows.Datum{}
 	}
+	e.layout = f.layout(layoutKey{key.Type, row.Type, !f.decoder.Inferred() && e.keepsPositions(member(envelope, "source"))}, envelope.Type)
 	items := e.add(op)
+	if last := len(items) - 1; isPosition(e.layout.fields[last]) && e.stamp().Position != 0 {
+		items[last] = typed.IntValue(e.at.Position)
+	}
+	kind := string(member(envelope, "op").Value.Bytes)
+	e.last().isNew = kind == "c"
 	for i, v := range row.Value.Items {
 		if items[i] = v; unavailable(row.Type.Fields[i].Type.Kind, v) {
-			if e.keep(i); string(member(envelope, "op").Value.Bytes) == "c" {
+			if e.keep(i); kind == "c" {
 				e.alter("a row's key changed, and its column %.100q is only a placeholder (REPLICA IDENTITY FULL avoids that)", row.Type.Fields[i].Name)
 			}
 		}
 	}
-	for i, at := range e.layout.key {
-		items[at] = key.Value.Items[i]
+	e.setKey(items, key)
+	if row.Type != nil && e.hasOldRow(kind, before, row.Type) {
+		old := e.addBefore()
+		copy(old, before.Value.Items)
+		e.setKey(old, key)
 	}
 	return nil
 }
 
-// debeziumLayout takes the key's columns from the key, since a tombstone has nothing else. A key
-// can have more fields than the row: ByLogicalTableRouter adds the name of the shard.
-func debeziumLayout(key, row *typed.Type) *layout {
-	l := &layout{}
-	if row != nil {
-		l.fields = slices.Clone(row.Fields)
+func (e *event) setKey(items []typed.Value, key rows.Datum) {
+	for i, at := range e.layout.key {
+		items[at] = key.Value.Items[i]
 	}
-	for _, f := range key.Fields {
-		at := typed.Type{Fields: l.fields}.Index(f.Name)
-		if at < 0 {
-			at, l.fields = len(l.fields), append(l.fields, f)
+}
+
+// layout takes the key's columns from the key, since a tombstone has nothing else. A key can have
+// more fields than the row: ByLogicalTableRouter adds the name of the shard.
+func (f *debezium) layout(k layoutKey, envelope *typed.Type) *layout {
+	if l := f.layouts[k]; l != nil {
+		return l
+	}
+	l := &layout{keyOnly: k.row == nil}
+	declaring := k.key
+	if k.row != nil {
+		l.fields, declaring = slices.Clone(k.row.Fields), k.row
+	}
+	if l.keyOnly || !f.decoder.Inferred() { // Without a schema, a column shows only with a value.
+		var declared map[string]rows.Declaration
+		if !l.keyOnly {
+			declared = f.declarations(envelope, k.row)
 		}
-		l.fields[at], l.key = f, append(l.key, at)
+		for _, field := range declaring.Fields {
+			l.columns = append(l.columns, declaredColumn(field, declared[field.Name]))
+		}
 	}
+	for _, field := range k.key.Fields {
+		at := structOf(l.fields...).Index(field.Name)
+		if at < 0 {
+			at, l.fields = len(l.fields), append(l.fields, field)
+		}
+		l.fields[at], l.key = field, append(l.key, at)
+	}
+	if k.positioned && structOf(l.fields...).Index(positionField.Name) < 0 {
+		l.fields = append(l.fields, positionField)
+	}
+	remember(f.layouts, k, l)
 	return l
 }
 
 // Debezium sends a placeholder for a large value that an update did not change, since PostgreSQL
 // and Oracle do not log it. Source: UnchangedToastedPlaceholder.
 const (
-	placeholder     = "__debezium_unavailable_value"
-	placeholderUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a" // Java's UUID.nameUUIDFromBytes of it
+	placeholder       = "__debezium_unavailable_value"
+	placeholderUUID   = "b68a35a7-17ad-35b3-af2a-ae46edb4545a" // Java's UUID.nameUUIDFromBytes of it
+	placeholderHstore = `{"` + placeholder + `":"` + placeholder + `"}`
 )
 
 func unavailable(kind typed.Kind, v typed.Value) bool {
@@ -133,5 +177,5 @@ func unavailable(kind typed.Kind, v typed.Value) bool {
 			return n.Int == int64(b) || n.Float() == float64(b)
 		})
 	}
-	return string(v.Bytes) == placeholder
+	return string(v.Bytes) == placeholder || string(v.Bytes) == placeholderHstore
 }

@@ -51,15 +51,15 @@ const (
 	lockMicros = 60 * 1_000_000
 )
 
-const onePartition = "let Canal write the table to a topic with one partition, and create a table of that"
+const onePartition = "let Canal write the table to a topic with one partition"
 
 var (
 	errTooManyMoves = fmt.Errorf("%w: more than %d updates of primary keys were read before the rows that they change; %s",
-		ErrCannotApply, maxMoves, onePartition)
+		ErrDiffers, maxMoves, onePartition)
 	errUnorderedMove = fmt.Errorf("%w: a row's primary key was changed at about the time of another change of the old key, in an unknown order; %s",
-		ErrCannotApply, onePartition)
+		ErrDiffers, onePartition)
 	errCircularMoves = fmt.Errorf("%w: a row's primary key was changed and changed back within a second, in an unknown order; %s",
-		ErrCannotApply, onePartition)
+		ErrDiffers, onePartition)
 )
 
 // moves tracks the Moves of a Batch.

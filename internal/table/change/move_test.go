@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"ottla/internal/table/datafile"
 )
 
 // A sent is a message in the partition of its row's key.
@@ -92,7 +90,7 @@ func TestMovesInDoubt(t *testing.T) {
 			h.check(h.try(read[1].id, "", read[1].message))
 			h.sentMs = moveMs + 1
 			h.add("", wrote("INSERT", 700, 0, 0).message)
-			if _, err := h.batch.Apply(t.Context(), h.dir, h.files, datafile.Options{}, 3); !errors.Is(err, errUnorderedMove) {
+			if _, err := h.apply(); !errors.Is(err, errUnorderedMove) {
 				t.Errorf("%s, commit %t: %v", name, commit, err)
 			}
 		}
@@ -105,11 +103,11 @@ func TestReusesAreBounded(t *testing.T) {
 		h.add("", wrote("INSERT", 1, id, 7).message)
 		h.add("", wrote("INSERT", 2, id, 7).message)
 	}
-	if result, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, 2); len(result.Table.State.Reuses) != maxMoves {
+	if result, err := h.apply(); len(result.Table.State.Reuses) != maxMoves {
 		t.Errorf("without moves, %d are kept: %v", len(result.Table.State.Reuses), err)
 	}
 	h.add("", moved(2, -1, -2, 7).message)
-	if _, err := h.batch.Apply(t.Context(), h.dir, nil, datafile.Options{}, 2); !errors.Is(err, errTooManyReuses) {
+	if _, err := h.apply(); !errors.Is(err, errTooManyReuses) {
 		t.Errorf("with a move: %v", err)
 	}
 }

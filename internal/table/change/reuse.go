@@ -24,7 +24,7 @@ type Reuse struct {
 const reuseBytes = 400
 
 var errTooManyReuses = fmt.Errorf("%w: more than %d rows were inserted again before the updates of their primary keys were read; %s",
-	ErrCannotApply, maxMoves, onePartition)
+	ErrDiffers, maxMoves, onePartition)
 
 // reuses tracks the Reuses of a Batch.
 type reuses struct {

@@ -26,7 +26,9 @@ type Commit struct {
 	// Updates, all optional.
 	schema     *iceberg.Schema
 	snapshot   *Snapshot
-	main       Ref // set together with snapshot
+	main       Ref  // set together with snapshot
+	staged     bool // The snapshot goes to the stage instead, and the schema does not become current.
+	unstages   bool // removes the stage
 	properties map[string]string
 	expired    []int64
 }
@@ -67,8 +69,10 @@ func (c Commit) MarshalJSON() ([]byte, error) {
 	if c.schema != nil {
 		const lastAdded = -1
 		updates = append(updates,
-			object{"action": "add-schema", "schema": c.schema, "last-column-id": max(c.lastColumnID, c.schema.HighestFieldID())},
-			object{"action": "set-current-schema", "schema-id": lastAdded})
+			object{"action": "add-schema", "schema": c.schema, "last-column-id": max(c.lastColumnID, c.schema.HighestFieldID())})
+		if !c.staged {
+			updates = append(updates, object{"action": "set-current-schema", "schema-id": lastAdded})
+		}
 	}
 	if c.snapshot != nil {
 		type setRef struct {
@@ -76,7 +80,10 @@ func (c Commit) MarshalJSON() ([]byte, error) {
 			Name   string `json:"ref-name"`
 			Ref
 		}
-		updates = append(updates, object{"action": "add-snapshot", "snapshot": c.snapshot}, setRef{"set-snapshot-ref", Main, c.main})
+		updates = append(updates, object{"action": "add-snapshot", "snapshot": c.snapshot}, setRef{"set-snapshot-ref", c.branch(), c.main})
+	}
+	if c.unstages {
+		updates = append(updates, object{"action": "remove-snapshot-ref", "ref-name": stageBranch})
 	}
 	if len(c.properties) > 0 {
 		updates = append(updates, object{"action": "set-properties", "updates": c.properties})
@@ -103,9 +110,16 @@ func (m *Metadata) Apply(c Commit, now time.Time) (*Metadata, error) {
 	}
 	if s := c.snapshot; s != nil {
 		next.Snapshots = append(slices.Clip(m.Snapshots), s)
-		next.SnapshotLog = append(slices.Clip(m.SnapshotLog), SnapshotLogEntry{s.ID, s.TimestampMs})
-		next.Refs[Main], next.CurrentSnapshotID, next.LastSequenceNumber = c.main, s.ID, s.SequenceNumber
+		next.Refs[c.branch()], next.LastSequenceNumber = c.main, s.SequenceNumber
 		next.LastUpdatedMs = max(next.LastUpdatedMs, s.TimestampMs)
+	}
+	if s := c.snapshot; c.staged {
+		next.CurrentSchemaID = m.CurrentSchemaID
+	} else if s != nil {
+		next.CurrentSnapshotID, next.SnapshotLog = s.ID, append(slices.Clip(m.SnapshotLog), SnapshotLogEntry{s.ID, s.TimestampMs})
+	}
+	if c.unstages {
+		delete(next.Refs, stageBranch)
 	}
 	next.removeSnapshots(c.expired)
 	if m.File != "" {

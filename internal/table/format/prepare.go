@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -35,6 +36,11 @@ type Change struct {
 	Properties map[string]string
 	// Expire has the ids of snapshots to remove in the same commit.
 	Expire []int64
+	// Stage, if set, is the result of [Metadata.Stage] that the change applies to. The stage moves,
+	// and the main branch stays, unless Publish is set: then that gets the stage's rows. The change
+	// needs a Schema and a Progress. Any change of the main branch removes the stage.
+	Stage   *Metadata
+	Publish bool
 }
 
 // Prepare writes the manifests and the manifest list of a snapshot that follows the current one of
@@ -67,6 +73,10 @@ func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (C
 	}
 
 	commit := Expire(base, c.Expire)
+	if c.Stage != nil && !c.Publish {
+		return commit.toStage(base, s, schema), nil
+	}
+	commit.unstage(base)
 	if schema.ID != base.CurrentSchemaID {
 		commit.schema = schema
 	}
@@ -99,7 +109,7 @@ func writeSnapshot(ctx context.Context, dir datafile.Dir, base *Metadata, c Chan
 	if err != nil {
 		return nil, err
 	}
-	parent := base.Current()
+	parent := cmp.Or(c.Stage, base).Current()
 	list, err := readList(ctx, dir, parent)
 	if err != nil {
 		return nil, err
@@ -114,6 +124,9 @@ func writeSnapshot(ctx context.Context, dir datafile.Dir, base *Metadata, c Chan
 		TimestampMs:    max(time.Now().UnixMilli(), base.LastUpdatedMs),
 		Summary:        summarize(parent, c, list),
 		SchemaID:       new(schema.ID),
+	}
+	if c.Publish {
+		parent, s.Summary["operation"] = base.Current(), "overwrite"
 	}
 	if parent != nil {
 		s.ParentID = new(parent.ID) // a pointer into parent would keep all ancestors in memory

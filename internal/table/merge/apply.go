@@ -39,11 +39,7 @@ func (s *Set) Apply(ctx context.Context, dir datafile.Dir, schema typed.Type, fi
 
 	var removed []datafile.File
 	for _, f := range files {
-		lower, upper := s.key.bounds(f)
-		if i, _ := slices.BinarySearch(keys, lower); i == len(keys) || keys[i] > upper {
-			continue
-		}
-		touched, err := s.touches(ctx, dir, schema, f)
+		touched, err := s.touches(ctx, dir, schema, f, keys)
 		if touched {
 			removed, err = append(removed, f), s.rewrite(ctx, dir, schema, f, w)
 		}
@@ -52,7 +48,7 @@ func (s *Set) Apply(ctx context.Context, dir datafile.Dir, schema typed.Type, fi
 		}
 	}
 	for _, k := range keys {
-		if err := s.emit(ctx, s.entries[k], typed.Value{}, w); err != nil {
+		if err := s.emit(ctx, k, s.entries[k], typed.Value{}, w); err != nil {
 			return Result{}, err
 		}
 	}
@@ -65,8 +61,15 @@ func (s *Set) Apply(ctx context.Context, dir datafile.Dir, schema typed.Type, fi
 
 var errFound = errors.New("found a changed key")
 
-// touches reports whether the file has a key of the Set.
-func (s *Set) touches(ctx context.Context, dir datafile.Dir, schema typed.Type, f datafile.File) (bool, error) {
+// touches reports whether the file must be rewritten. keys are those of the Set, in order.
+func (s *Set) touches(ctx context.Context, dir datafile.Dir, schema typed.Type, f datafile.File, keys []string) (bool, error) {
+	if s.Rewrite.Row != nil {
+		return true, nil
+	}
+	lower, upper := s.key.bounds(f)
+	if i, _ := slices.BinarySearch(keys, lower); i == len(keys) || keys[i] > upper {
+		return false, nil
+	}
 	columns, k := s.key.project(schema)
 	err := datafile.Scan(ctx, dir, f, columns, func(row typed.Value) error {
 		if s.lookup(k, row) != nil {
@@ -86,9 +89,17 @@ func (s *Set) lookup(k key, row typed.Value) *entry {
 }
 
 func (s *Set) rewrite(ctx context.Context, dir datafile.Dir, schema typed.Type, f datafile.File, w *datafile.Writer) error {
+	if s.Rewrite.Row != nil {
+		schema = s.Rewrite.From
+	}
 	err := datafile.Scan(ctx, dir, f, schema, func(row typed.Value) error {
+		if s.Rewrite.Row != nil {
+			if row = s.Rewrite.Row(row); !row.Valid {
+				return nil
+			}
+		}
 		if e := s.lookup(s.key, row); e != nil {
-			return s.emit(ctx, e, row, w)
+			return s.emit(ctx, string(s.buffer), e, row, w)
 		}
 		return w.Write(ctx, datafile.Day{}, row)
 	})
@@ -100,7 +111,7 @@ func (s *Set) rewrite(ctx context.Context, dir datafile.Dir, schema typed.Type, 
 
 // emit writes the new row of e's key, if it has one, at the first call for the key. So duplicates
 // that another writer added are dropped.
-func (s *Set) emit(ctx context.Context, e *entry, stored typed.Value, w *datafile.Writer) error {
+func (s *Set) emit(ctx context.Context, key string, e *entry, stored typed.Value, w *datafile.Writer) error {
 	if e.found {
 		return nil
 	}
@@ -109,7 +120,7 @@ func (s *Set) emit(ctx context.Context, e *entry, stored typed.Value, w *datafil
 	if e.first != nil && stored.Valid && s.Displaced != nil {
 		s.Displaced(stored, datafile.Unpack(e.first, &s.arena))
 	}
-	row := e.resolve(stored, &s.arena)
+	row := s.resolve(key, e, stored)
 	if !row.Valid {
 		return nil
 	}

@@ -9,6 +9,7 @@ package merge
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 
 	"ottla/internal/schema/typed"
@@ -17,7 +18,7 @@ import (
 
 // entryBytes is about the memory of an entry beside its key and row: the struct, its slot in the
 // map, and its place in Apply's sorted list.
-const entryBytes = 176
+const entryBytes = 200
 
 // A Set holds the last change of each key. It copies the rows that it is given. Its user bounds it,
 // by applying it when [Set.Bytes] reaches a limit. It is for one goroutine.
@@ -27,6 +28,11 @@ type Set struct {
 	// Displaced, if set, is called for each [Set.Insert] of a key that has a row. For a stored row,
 	// each Apply calls it before the key's conditions. It must not keep the rows.
 	Displaced func(old, inserted typed.Value)
+	// Admit, if set, is called by each Apply for each key that has a tag, with the key's encoding.
+	// The stored row stays unless it returns true. A missing or deleted row is null.
+	Admit func(key string, tag any, stored, changed typed.Value) bool
+	// Rewrite, if set, changes each stored row before the Set is applied to it.
+	Rewrite Rewrite
 
 	key     key
 	entries map[string]*entry // by encoded key
@@ -35,7 +41,16 @@ type Set struct {
 	arena   typed.Arena
 }
 
+// A Rewrite changes all stored rows, and so all files.
+type Rewrite struct {
+	From typed.Type // the schema by which they are read
+	// Row returns a row of the table's schema that is valid until the next call, or null to drop
+	// it.
+	Row func(stored typed.Value) typed.Value
+}
+
 type entry struct {
+	tag        any
 	row        []byte // packed; nil for a delete
 	keep       []int  // the columns of row that take their value from the stored row
 	conditions []Condition
@@ -101,6 +116,33 @@ func (s *Set) DeleteIf(row typed.Value, holds Condition) {
 	s.bytes += entryBytes
 }
 
+// Row returns the last change of a key, in a; null for a delete, or if there is none.
+func (s *Set) Row(key typed.Value, a *typed.Arena) typed.Value {
+	if e := s.lookup(s.key, key); e != nil {
+		return datafile.Unpack(e.row, a)
+	}
+	return typed.Value{}
+}
+
+// SetTag attaches a value of the caller to a key, and counts its bytes.
+func (s *Set) SetTag(key typed.Value, tag any, bytes int) {
+	s.entry(key).tag = tag
+	s.bytes += int64(bytes)
+}
+
+// Tag returns that of a key, or nil.
+func (s *Set) Tag(key typed.Value) any {
+	if e := s.lookup(s.key, key); e != nil {
+		return e.tag
+	}
+	return nil
+}
+
+// Forget removes all changes of the keys whose tags match. Bytes still counts them.
+func (s *Set) Forget(matches func(tag any) bool) {
+	maps.DeleteFunc(s.entries, func(_ string, e *entry) bool { return matches(e.tag) })
+}
+
 func (s *Set) entry(row typed.Value) *entry {
 	s.buffer = s.key.encode(s.buffer[:0], row)
 	e := s.entries[string(s.buffer)]
@@ -126,10 +168,13 @@ func (s *Set) replace(e *entry, row []byte, keep []int) {
 }
 
 // resolve returns the new row of e's key, given the stored one. Null stands for no row.
-func (e *entry) resolve(stored typed.Value, a *typed.Arena) typed.Value {
+func (s *Set) resolve(key string, e *entry, stored typed.Value) typed.Value {
 	row := stored
 	if e.replaces {
-		row = inherit(datafile.Unpack(e.row, a), stored, e.keep, a)
+		changed := inherit(datafile.Unpack(e.row, &s.arena), stored, e.keep, &s.arena)
+		if e.tag == nil || s.Admit == nil || s.Admit(key, e.tag, stored, changed) {
+			row = changed
+		}
 	}
 	result := row
 	for _, holds := range e.conditions {

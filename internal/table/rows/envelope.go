@@ -189,3 +189,6 @@ func (d *Decoder) envelopeType(row, source *typed.Type) *typed.Type {
 	d.envelopes.types.put(key, t, countFields(*row))
 	return t
 }
+
+// Inferred reports whether the last envelope had no schema.
+func (d *Decoder) Inferred() bool { return d.envelopes.inferred != nil }

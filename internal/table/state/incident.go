@@ -42,6 +42,8 @@ type Stored struct {
 	// differ after a rollback. Either is empty if the table does not have it.
 	Current, Committed string
 	HasSnapshot        bool
+	// Staged is the progress of the rows that a rebuild has so far; empty if there are none.
+	Staged string
 }
 
 // Owner identifies the only definition that may write a table.
@@ -54,5 +56,8 @@ func Owner(clusterID string, t *table.Definition) string {
 func (s Stored) evidence() string {
 	current, _ := parseProgress(s.Current)
 	committed, _ := parseProgress(s.Committed)
+	if staged, _ := parseProgress(s.Staged); staged.Rebuild != 0 {
+		return fmt.Sprintf("commit %d of rebuild %d", staged.Commit, staged.Rebuild)
+	}
 	return fmt.Sprintf("commit %d of %d", current.Commit, committed.Commit)
 }

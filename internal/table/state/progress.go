@@ -27,6 +27,8 @@ type progress struct {
 	Epochs  []int32 `json:"epochs"`
 	// Changes is the state of package table/change, for a current-state table.
 	Changes json.RawMessage `json:"changes,omitempty"`
+	// Rebuild is the id of the rebuild that the rows come from; 0 for none.
+	Rebuild int64 `json:"rebuild,omitempty"`
 
 	// These are only for current-state tables, by partition. An entry at or below the partition's
 	// offset has no effect, and is not stored.
@@ -83,4 +85,10 @@ func Offsets(text string) []int64 {
 		return nil
 	}
 	return p.Offsets
+}
+
+// Changes returns the state of package table/change in a table's progress, or nil.
+func Changes(text string) []byte {
+	p, _ := parseProgress(text)
+	return p.Changes
 }

@@ -47,7 +47,9 @@ func Begin(clusterID string, a table.Assignment, s Stored, bounds []table.Bounds
 		return nil, Incidentf(protocol.TableForeign, "the catalog has another table named %s.%s", a.Placement.Namespace, a.Spec.Name)
 	}
 	t := &Turn{table: a, evidence: s.evidence(), bounds: bounds, began: now, read: map[int32]bool{}, unchecked: map[int32]bool{}}
-	if err := t.restore(s); err != nil {
+	if a.IsRebuilding() {
+		t.restoreStage(s)
+	} else if err := t.restore(s); err != nil {
 		return nil, err
 	}
 	if t.first {
@@ -86,11 +88,7 @@ func (t *Turn) restore(s Stored) error {
 // addPartitions starts a new table at the log start offsets. A partition that is added later starts
 // at 0, since the table must have all of its records.
 func (t *Turn) addPartitions(bounds []table.Bounds) error {
-	known := len(t.next.Offsets)
-	if len(bounds) > known && known > 0 && t.keyed() && slices.Max(t.next.Offsets) > 0 && !t.accepts(protocol.TablePartitionsChanged) {
-		return Incidentf(protocol.TablePartitionsChanged, "the topic has grown from %d to %d partitions", known, len(bounds))
-	}
-	for p := known; p < len(bounds); p++ {
+	for p := len(t.next.Offsets); p < len(bounds); p++ {
 		var b table.Bounds
 		if t.first {
 			b = bounds[p]

@@ -194,7 +194,6 @@ func TestPauses(t *testing.T) {
 			c.log.edit(0, func(p *fakePartition) { p.write(record.BatchOptions{}, record.Record{Headers: headers}) })
 			c.produce(0, "c=x")
 		}, "a b", "a b c"},
-		{protocol.TablePartitionsChanged, protocol.TableLastValue, func(c *cluster) { c.log.grow(1); c.produce(2, "c=x") }, "a b", "a b c"},
 		{protocol.TableRolledBack, protocol.TableAppend, func(c *cluster) {
 			c.rewrite(func(m *format.Metadata) { m.CurrentSnapshotID = *m.Current().ParentID })
 			time.Sleep(upkeepPeriod)

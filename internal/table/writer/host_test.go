@@ -167,6 +167,19 @@ func (c *cluster) Pause(_ context.Context, t *table.Definition, p table.Pause) e
 	})
 }
 
+func (c *cluster) EndRebuild(_ context.Context, t *table.Definition) error {
+	return c.request("end-rebuild", func() error {
+		return c.update(t.ID, func(current *table.Definition) error {
+			if current.Rebuild.ID != t.Rebuild.ID {
+				return table.ErrConflict
+			}
+			current.Rebuild = protocol.TableRebuild{}
+			current.Version++
+			return nil
+		})
+	})
+}
+
 func (c *cluster) Open(_ *table.Definition, location string) (objstore.Store, string, error) {
 	return c, strings.TrimPrefix(location, storeURL), nil
 }

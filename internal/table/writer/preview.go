@@ -52,7 +52,7 @@ func (p *preview) run(ctx context.Context) error {
 	s, readErr := p.sampled(ctx)
 	p.Records = len(s.Records)
 	return errors.Join(readErr, p.pacer.compute(ctx, func() error {
-		p.Warnings = s.Warnings(ctx, p.table.Definition, p.registry())
+		p.Warnings = append(s.Warnings(ctx, p.table.Definition, p.registry()), sampledWarnings(ctx, p.target, s)...)
 		records := s.Records
 		if p.keyed() { // A change makes no sense without those before it.
 			records = records[:s.Head]
@@ -89,6 +89,7 @@ func (p *preview) write(ctx context.Context, records []rows.Record, partitions i
 // warnOfStop turns an error that would stop the table into a warning, and returns any other.
 func (p *preview) warnOfStop(err error) error {
 	switch {
+	case errors.Is(err, change.ErrCommitFirst): // The first turn ends at a migration.
 	case errors.Is(err, rows.ErrUnavailable):
 		p.warn("The table would be %v.", err)
 	case errors.Is(err, change.ErrCannotApply) || asIncident(err) != nil:

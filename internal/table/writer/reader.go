@@ -13,6 +13,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/table"
+	"ottla/internal/table/change"
 	"ottla/internal/table/state"
 )
 
@@ -31,14 +32,18 @@ type reader struct {
 	pacer   *pacer
 	machine *state.Turn
 	feeder  feeder
-	// byTime merges the partitions by their timestamps, and stops if one is unavailable. Canal
-	// needs that, because a changed key crosses partitions. Otherwise the partitions take turns.
+	// byTime has the partition that is furthest behind fetched next, since a key of a current-state
+	// table can move to another one. Otherwise the partitions take turns.
 	byTime bool
+	// inStep also keeps each within maxLeadMs of the others, and stops if one is unavailable. Canal
+	// needs that, because each changed key crosses partitions.
+	inStep bool
 	began  time.Time
 	buf    []byte
 
 	queue   []*cursor // the partitions with unread records, in the order of their next fetches
 	skipped error     // why the first unavailable partition was left out
+	parked  bool      // a partition was left at a record that needs a turn of its own
 }
 
 type cursor struct {
@@ -53,7 +58,8 @@ type partitionError struct{ error }
 
 func newReader(t *target, machine *state.Turn, s sink) *reader {
 	return &reader{
-		job: t.job, pacer: t.pacer, machine: machine, byTime: t.table.Spec.Mode == protocol.TableCanal, began: time.Now(),
+		job: t.job, pacer: t.pacer, machine: machine, began: time.Now(),
+		byTime: t.keyed(), inStep: t.table.Spec.Mode == protocol.TableCanal,
 		feeder: feeder{machine: machine, sink: s, pacer: t.pacer, maxBytes: int(t.budget.slotBytes / 4)},
 	}
 }
@@ -77,7 +83,7 @@ func (r *reader) read(ctx context.Context, bounds []table.Bounds, first int32) e
 }
 
 func (r *reader) tolerate(err error) error {
-	if _, ok := errors.AsType[partitionError](err); ok && !r.byTime {
+	if _, ok := errors.AsType[partitionError](err); ok && !r.inStep {
 		r.skipped = cmp.Or(r.skipped, err)
 		return nil
 	}
@@ -87,7 +93,7 @@ func (r *reader) tolerate(err error) error {
 func (r *reader) enough() bool {
 	limit := maxReading
 	switch {
-	case r.feeder.sink.full():
+	case r.feeder.sink.full() || r.parked && r.inStep:
 		return true
 	case r.skipped == nil && !r.machine.Commits():
 		return false
@@ -129,10 +135,14 @@ func (r *reader) readOnce(ctx context.Context, c *cursor) error {
 		return nil
 	}
 	until := int64(math.MaxInt64)
-	if r.byTime && len(r.queue) > 0 {
+	if r.byTime && len(r.queue) > 0 && (r.inStep || c.timestamp == math.MinInt64) {
 		until = min(r.queue[0].timestamp, math.MaxInt64-maxLeadMs) + maxLeadMs
 	}
 	used, more, err := r.feeder.feed(ctx, c, fetched, until)
+	if errors.Is(err, change.ErrCommitFirst) {
+		r.parked = true
+		return nil
+	}
 	if err != nil || !more {
 		return err
 	}
@@ -154,6 +164,7 @@ func (r *reader) fetch(ctx context.Context, p int32, maxBytes int) (fetched tabl
 			fetched, err = r.host.Log.Fetch(ctx, r.table.Definition, from, r.buf[:0:maxBytes])
 		})
 		if err == nil && lacksOffsets(fetched.Batches, from.Offset) {
+			r.feeder.sink.compacted(p, fetched.End)
 			if err := r.machine.Compacted(p, time.Now()); err != nil {
 				return fetched, err
 			}

@@ -84,7 +84,7 @@ func (r *runner) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.status.atEnd() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod && !r.mustReclaim() {
+	if r.status.atEnd() && !r.table.IsRebuilding() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod && !r.mustReclaim() {
 		return nil
 	}
 	return r.budget.inSlot(ctx, r.keyed(), func() error {

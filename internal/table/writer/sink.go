@@ -2,7 +2,6 @@ package writer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -21,6 +20,10 @@ type sink interface {
 	add(ctx context.Context, r *rows.Record) error
 	// accept adds a record in spite of its change.ErrAltered.
 	accept(ctx context.Context, r *rows.Record) error
+	// compacted reports that a partition may lack records below an offset.
+	compacted(partition int32, end int64)
+	// drained reports that the turn has read each partition to its end.
+	drained()
 	// full reports whether the turn should commit.
 	full() bool
 	// finish stores the files. changes is for the sink of the next turn.
@@ -32,7 +35,7 @@ type sink interface {
 }
 
 func newSink(ctx context.Context, t *target, changes []byte, partitions int) (sink, error) {
-	schema, err := t.metadata.Schema()
+	schema, err := t.base().Schema()
 	if err != nil {
 		return nil, err
 	}
@@ -117,56 +120,6 @@ func (s *appendSink) finish(ctx context.Context) (c format.Change, _ []byte, err
 
 func (s *appendSink) full() bool                { return s.files.Count() >= maxTurnFiles }
 func (s *appendSink) abort(ctx context.Context) { s.files.Abort(ctx) }
+func (s *appendSink) compacted(int32, int64)    {}
+func (s *appendSink) drained()                  {}
 func (s *appendSink) key() []int                { return nil }
-
-// A changeSink collects the last change of each key, and rewrites the files that have these keys.
-type changeSink struct {
-	target     *target
-	batch      *change.Batch
-	partitions int
-	keyIDs     []int // empty until the table has had a change
-}
-
-func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte, partitions int) (sink, error) {
-	current := change.Table{Schema: schema, LastID: t.metadata.LastColumnID}
-	if changes != nil {
-		if err := json.Unmarshal(changes, &current.State); err != nil {
-			return nil, fmt.Errorf("%w: the table's progress is unreadable: %w", format.ErrUnsupported, err)
-		}
-	}
-	batch, err := change.NewBatch(f, current)
-	return &changeSink{target: t, batch: batch, partitions: partitions, keyIDs: current.State.Key}, err
-}
-
-func (s *changeSink) add(ctx context.Context, r *rows.Record) error { return s.batch.Add(ctx, r) }
-
-func (s *changeSink) accept(ctx context.Context, r *rows.Record) error { return s.batch.Accept(ctx, r) }
-
-func (s *changeSink) finish(ctx context.Context) (format.Change, []byte, error) {
-	var files []datafile.File
-	for f, err := range format.Files(ctx, s.target.dir, s.target.metadata) {
-		if err != nil {
-			return format.Change{}, nil, err
-		}
-		// With all statistics, memory would grow with the files times the columns.
-		all := f.Columns
-		f.Columns = make(map[int]datafile.Stats, len(s.keyIDs))
-		for _, id := range s.keyIDs {
-			if stats, ok := all[id]; ok {
-				f.Columns[id] = stats
-			}
-		}
-		files = append(files, f)
-	}
-	result, err := s.batch.Apply(ctx, s.target.dir, files, fileOptions(ctx, s.target), s.partitions)
-	if err != nil {
-		return format.Change{}, nil, err
-	}
-	s.keyIDs = result.Table.State.Key
-	changes, err := json.Marshal(result.Table.State)
-	return format.Change{Added: result.Added, Removed: result.Removed, Schema: result.Table.Schema}, changes, err
-}
-
-func (s *changeSink) full() bool            { return s.batch.Bytes() >= s.target.budget.slotBytes/2 }
-func (s *changeSink) abort(context.Context) {}
-func (s *changeSink) key() []int            { return s.keyIDs }

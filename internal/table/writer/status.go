@@ -99,6 +99,12 @@ func (s *status) advanceLocked() {
 	}
 }
 
+func (s *status) setWarnings(warnings []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known.Warnings = warnings
+}
+
 // setProblem takes nil for none, and reports whether the table has begun or ceased to have one.
 func (s *status) setProblem(err error) (changed bool) {
 	var problem string

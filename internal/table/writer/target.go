@@ -36,6 +36,7 @@ type target struct {
 	metadata *format.Metadata // nil if the table does not exist
 	dir      datafile.Dir     // paced; set only if the table is the job's own
 	sample   *sample.Sample   // see sampled
+	stage    *format.Metadata // during a rebuild, the view of metadata that a turn builds on
 }
 
 func newTarget(j *job) *target { return &target{job: j, pacer: &pacer{budget: j.budget}} }
@@ -48,7 +49,10 @@ func (t *target) stored() state.Stored {
 		return state.Stored{}
 	}
 	p := m.Progress()
-	return state.Stored{Exists: true, Owner: m.Properties[ownerKey], Current: p.Current, Committed: p.Committed, HasSnapshot: m.Current() != nil}
+	return state.Stored{
+		Exists: true, Owner: m.Properties[ownerKey], Current: p.Current, Committed: p.Committed, HasSnapshot: m.Current() != nil,
+		Staged: m.StageProgress(),
+	}
 }
 
 // call sends a request to the catalog, and adopts the version of the table that it returns.
@@ -87,6 +91,7 @@ func (t *target) load(ctx context.Context) error {
 func (t *target) publishStatus() {
 	if t.metadata != nil && t.metadata.Properties[ownerKey] == t.owner() {
 		t.status.sawTable(t.metadata)
+		t.status.setWarnings(connectorWarnings(t))
 	}
 }
 
@@ -166,7 +171,9 @@ func (t *target) addSnapshot(ctx context.Context, c format.Change) error {
 	if err := t.commit(ctx, commit); err != nil {
 		return err
 	}
-	t.status.census.committed(before, t.metadata, c, t.countRows(c.Schema, c.Added...))
+	if c.Stage == nil {
+		t.status.census.committed(before, t.metadata, c, t.countRows(c.Schema, c.Added...))
+	}
 	return nil
 }
 

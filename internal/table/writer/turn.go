@@ -21,6 +21,8 @@ type turn struct {
 	boundsAt time.Time // when the bounds were requested
 	rotation int32     // the partition to read first; afterwards, that of the next turn
 
+	publishes bool // it ends a rebuild
+
 	// These are results.
 	committed bool
 	behind    bool  // reading ended at a limit
@@ -53,6 +55,9 @@ func asIncident(err error) *state.Incident {
 	if incident, ok := errors.AsType[*state.Incident](err); ok {
 		return incident
 	}
+	if errors.Is(err, change.ErrDiffers) {
+		return state.Incidentf(protocol.TableBadRecord, "%v", err)
+	}
 	for _, lasting := range []error{format.ErrUnsupported, format.ErrDeleteFiles, change.ErrCannotApply, datafile.ErrInvalidRow} {
 		if errors.Is(err, lasting) {
 			return state.Incidentf(protocol.TableUnsupported, "%v", err)
@@ -66,6 +71,12 @@ func (t *turn) write(ctx context.Context, bounds []table.Bounds) error {
 	if err != nil {
 		return err
 	}
+	if t.stored().Rebuilt(t.table.Definition) {
+		return endRebuild(ctx, t.job)
+	}
+	if err := t.openStage(); err != nil {
+		return err
+	}
 	sink, err := newSink(ctx, t.target, machine.Changes(), len(bounds))
 	if err != nil {
 		return err
@@ -77,12 +88,22 @@ func (t *turn) write(ctx context.Context, bounds []table.Bounds) error {
 	if len(r.queue) > 0 {
 		t.behind, t.rotation = stopped == nil, r.queue[0].partition
 	}
+	t.behind = t.behind || r.parked && stopped == nil
+	if stopped == nil && r.skipped == nil && !t.behind {
+		sink.drained()
+		if t.publishes = hasAllRows(t.table.Definition, machine.Changes()); t.publishes {
+			machine.Publish()
+		}
+	}
 	// The records before an incident or an outage are committed all the same.
 	if machine.Commits() {
 		if err := t.finish(ctx, machine, sink); err != nil {
 			return err
 		}
 		t.committed = true
+	}
+	if t.stage != nil {
+		return t.afterStaging(ctx, cmp.Or(stopped, r.skipped))
 	}
 	t.sound, t.key = true, sink.key()
 	return cmp.Or(stopped, r.skipped)
@@ -112,6 +133,6 @@ func (t *turn) finish(ctx context.Context, machine *state.Turn, sink sink) error
 	if err != nil {
 		return err
 	}
-	c.Progress = machine.Progress(changes)
+	c.Progress, c.Stage, c.Publish = machine.Progress(changes), t.stage, t.publishes
 	return t.addSnapshot(ctx, c)
 }

@@ -75,8 +75,8 @@ func TestPreview(t *testing.T) {
 		"not Canal":       {spec: protocol.TableSpec{Mode: protocol.TableCanal}, records: []string{"x"}, warnings: []string{"canal.mq.flatMessage=true", "would pause"}},
 		"pattern":         {spec: protocol.TableSpec{Mode: protocol.TableCanal, SourceTable: "shop.orders_*"}, records: []string{fmt.Sprintf(canal, "orders_0")}, warnings: []string{"no pattern. The sample has shop.orders_0."}},
 		"source table":    {spec: protocol.TableSpec{Mode: protocol.TableCanal, SourceTable: "shop.b"}, records: []string{fmt.Sprintf(canal, "a"), fmt.Sprintf(canal, "b")}, last: "id int 1"},
-		"expired":         {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("first"), envelope("false")}, start: 1, warnings: []string{"schemas.enable=true", "If they had Debezium's snapshot"}},
-		"second snapshot": {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("false"), envelope("first")}, start: 1, warnings: []string{"schemas.enable=true"}},
+		"expired":         {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("first"), envelope("false")}, start: 1, warnings: []string{"schemas.enable=true", "skipped.operations=none", "If they had Debezium's snapshot"}},
+		"second snapshot": {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("false"), envelope("first")}, start: 1, warnings: []string{"schemas.enable=true", "skipped.operations=none"}},
 	} {
 		inCluster(t, protocol.TableAppend, 1, func(c *cluster) {
 			c.alter(func(t *table.Definition) { t.Pause.Cause = protocol.TableByUser })

@@ -255,11 +255,11 @@ func TestEmptyTailIsNoLag(t *testing.T) {
 func TestAcceptedAlterationLosesNoRecord(t *testing.T) {
 	inCluster(t, protocol.TableCanal, 1, func(c *cluster) {
 		const message = `{"data":[{"id":"%d","v":"7"}],"database":"d","isDdl":false,"mysqlType":{"id":"int","v":%q},"pkNames":["id"],"table":"t","type":"INSERT"}`
-		c.produce(0, fmt.Sprintf(message, 1, "int"), fmt.Sprintf(message, 2, "text"), fmt.Sprintf(message, 3, "text"))
+		c.produce(0, fmt.Sprintf(message, 1, "int"), fmt.Sprintf(message, 2, "blob"), fmt.Sprintf(message, 3, "blob"))
 		c.start()
 		c.expectPause(protocol.TableBadRecord)
 		c.expectRows("id", "1")
 		c.accept()
-		c.expect("id:v__2", "1:", "2:7", "3:7")
+		c.expect("id:v", "1:", "2:7", "3:7")
 	})
 }

@@ -29,8 +29,9 @@ type history struct {
 
 	fencedIDs []string // the transactional ids that an administrator has tried to fence
 
-	tables       []*tableHistory
-	pausedTables []string // the names that a pause was sent for
+	tables        []*tableHistory
+	pausedTables  []string // the names that a pause was sent for
+	rebuiltTables []string // and a rebuild
 
 	fullTableDisk bool // the tables have had no space at some time
 

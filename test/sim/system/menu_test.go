@@ -142,6 +142,7 @@ var menu = []operation{
 
 	{"table", tableOp, 1, "topic mode for every expect", drawTable, runTable},
 	{"table-pause", tableOp, 1, "topic mode for", drawTablePause, pauseTable},
+	{"table-rebuild", tableOp, 1, "topic", drawTopic, rebuildTable},
 	{"catalog", tableOp, 1, "node is for", drawCatalogFault, breakCatalog},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},

@@ -13,7 +13,8 @@ import (
 // last of each key. A table may lack a record only if
 //
 //   - compaction may have removed it by the commit that passed its offset;
-//   - or it may have been deleted by then, and that commit came first or after an accepted gap.
+//   - or it may have been deleted by then, and that commit came first or after an accepted gap;
+//   - or it may have been deleted since, and the table was rebuilt.
 
 // A tableHistory is what a tableOperator has seen. The oracle reads it with the history locked.
 type tableHistory struct {
@@ -56,6 +57,9 @@ func (t *tableHistory) checkReading(r *tableReading) *violation {
 // explainsPause reports whether the history of a partition has the cause of a pause.
 func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 	keyed, next := t.spec.Mode != protocol.TableAppend, r.offsets.of(p)
+	if r.IsRebuilding() { // It has offsets of its own, from the log start on.
+		next = 0
+	}
 	// The marker of a transaction may be unread though its records are not.
 	unread := func(e *entry) bool { return e.offset >= next || e.txn != nil || e.mayBeElsewhere() }
 	switch r.Pause.Cause {
@@ -67,8 +71,11 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 		return p.deleted
 	case protocol.TableDiverged:
 		return p.unclean
-	case protocol.TablePartitionsChanged:
-		return keyed && (int(p.index) >= len(r.offsets) || p.topic.inDoubt)
+	case protocol.TableBadRecord: // Only their timestamps order a key's records in two partitions.
+		return keyed && slices.ContainsFunc(t.history.entries, func(other *entry) bool {
+			sameKey := func(e *entry) bool { return e.key == other.key }
+			return other.partition != p && other.partition.topicID == p.topicID && slices.ContainsFunc(p.entries, sameKey)
+		})
 	case protocol.TableGap:
 		kept := func(e *entry) bool { return e.offset == next && !e.mayBeDeleted(r.at) && !e.mayBeCompacted(r.at) }
 		deleted := func(e *entry) bool { return unread(e) && e.mayBeDeleted(r.at) }
@@ -89,6 +96,8 @@ func (t *tableHistory) explainsPause(r *tableReading, p *partition) bool {
 // mayBeElsewhere reports whether a record may have an offset that no client has seen.
 func (e *entry) mayBeElsewhere() bool { return e.offset < 0 || !e.idempotent }
 
+func (t *tableHistory) rebuilt() bool { return slices.Contains(t.history.rebuiltTables, t.spec.Name) }
+
 func (t *tableHistory) pausedWith(cause protocol.TableCause) bool {
 	return slices.ContainsFunc(t.readings, func(r *tableReading) bool { return r.Pause.Cause == cause })
 }
@@ -108,7 +117,7 @@ func (t *tableHistory) owes(r *tableReading, e *entry) bool {
 		return false
 	}
 	commit, accepted := t.passing(r, e)
-	skipped := accepted && e.mayBeDeleted(commit.at)
+	skipped := accepted && e.mayBeDeleted(commit.at) || t.rebuilt() && (e.mayBeDeleted(r.at) || e.mayBeBeyondRepair(r.at))
 	return !skipped && !e.mayBeBeyondRepair(commit.at)
 }
 

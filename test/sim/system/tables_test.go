@@ -27,6 +27,9 @@ func (d *draw) drawTables() {
 			at := pick(d, 0, d.between(0, d.length/2))
 			d.addStep(at, "table", drawTable(d)+" mode="+mode)
 			d.addStep(d.between(at, d.length), "table-pause", when(d.chance(40), drawTablePause(d)+" mode="+mode))
+			if mode != "append" {
+				d.addStep(d.between(at, d.length), "table-rebuild", when(d.chance(30), drawTopic(d)))
+			}
 		}
 	}
 	for range pick(d, 0, 1, 2, 4) {
@@ -143,6 +146,9 @@ func (o *tableOperator) finish() {
 		if err != nil || t.IsPaused() {
 			return err
 		}
+		if t.IsRebuilding() {
+			return errors.New("its rebuild has not ended")
+		}
 		if !hasTopic {
 			return errors.New("its topic was deleted, and it is not paused")
 		}
@@ -176,4 +182,12 @@ func pauseTable(r *run, s step) {
 		return true
 	})
 	c.admin(&protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: spec})
+}
+
+// rebuildTable rebuilds a topic's last-value table. Its operator waits for the end.
+func rebuildTable(r *run, s step) {
+	c, spec := r.newClient(), protocol.TableSpec{Name: protocol.TableName(s.text("topic") + "_last-value")}
+	defer c.close()
+	r.history.update(func() { r.history.rebuiltTables = append(r.history.rebuiltTables, spec.Name) })
+	c.admin(&protocol.AlterTableRequest{Op: protocol.RebuildTable, Spec: spec})
 }

@@ -1,0 +1,88 @@
+package protocol
+
+// Advice returns what a user can do about the table's pause, its rebuild or its inexact rows, in
+// sentences; empty if there is nothing to do.
+func (t *Table) Advice() string {
+	switch {
+	case t.IsPaused():
+		return t.pauseAdvice()
+	case t.IsRebuilding() && t.Rebuild.Confirmed:
+		return "Readers keep the old rows until the rebuild has read the topic."
+	case t.IsRebuilding():
+		return "Readers keep the old rows until the rebuild ends. " + t.resendAdvice() + " " + t.command("rebuild", "--cancel") + " continues with the old rows."
+	case t.IsInexact():
+		return "A record was skipped or a difference accepted, so the table may differ from its source. " + t.equalAdvice()
+	}
+	return ""
+}
+
+func (t *Table) command(verb, flag string) string {
+	if flag != "" {
+		flag = " " + flag
+	}
+	return "`ottla table " + verb + " " + t.Spec.Name + flag + "`"
+}
+
+func (t *Table) pauseAdvice() string {
+	resume := t.command("resume", "")
+	accept := t.command("resume", "--"+string(t.Pause.Cause.Remedy()))
+	const inexact = ", and the table then says that it is inexact. "
+	switch t.Pause.Cause {
+	case TableByUser:
+		return resume + " continues. Retention does not wait for the table."
+	case TableGap:
+		return accept + " continues without the deleted records" + inexact + t.equalAdvice()
+	case TableMissedTombstones:
+		return accept + " continues, and may keep rows of deleted keys" + inexact + t.equalAdvice()
+	case TableDiverged:
+		return accept + " keeps the rows of the lost records" + inexact + t.equalAdvice()
+	case TableRolledBack:
+		return accept + " writes the records after that snapshot again."
+	case TableBadRecord:
+		return accept + " continues without what cannot be applied" + inexact + t.badRecordAdvice()
+	case TablePartitionsChanged:
+		return accept + " continues."
+	case TableNoSpace:
+		return "Free space on that disk, or lower ottla.table.disk.reserve.bytes. Then run " + resume + "."
+	case TableTopicDeleted:
+		return "The table keeps its rows. A new topic needs a new table: delete this one, or create one with another --name."
+	case TableForeign:
+		return "Delete the table, and create one with another --name."
+	}
+	if t.Spec.Mode == TableAppend {
+		return "Remove the cause, and run " + resume + "."
+	}
+	return "Remove the cause, and run " + resume + ". Otherwise: " + t.equalAdvice()
+}
+
+// badRecordAdvice differs from equalAdvice if a new table would meet the record again.
+func (t *Table) badRecordAdvice() string {
+	switch t.Spec.Mode {
+	case TableAppend:
+		return "To keep the record, remove the cause, and run " + t.command("resume", "") + "."
+	case TableLastValue:
+		return "For an equal table, write the record's key again, or a tombstone. Once compaction has removed the record, run " + t.command("rebuild", "") + "."
+	}
+	return t.equalAdvice()
+}
+
+// equalAdvice says how the table becomes equal to its source.
+func (t *Table) equalAdvice() string {
+	switch rebuild := t.command("rebuild", ""); {
+	case t.Spec.Mode == TableLastValue:
+		return "For a table that equals the topic, run " + rebuild + "."
+	case t.Spec.Mode != TableAppend:
+		return "For a table that equals the database, run " + rebuild + ". " + t.resendAdvice()
+	case t.Placement.Catalog != "":
+		return "For a table that equals the topic, delete it, drop it from its catalog, and create it again."
+	}
+	return "For a table that equals the topic, delete it and create it again."
+}
+
+func (t *Table) resendAdvice() string {
+	finish := t.command("rebuild", "--finish")
+	if t.Spec.Mode == TableCanal {
+		return "Canal takes no snapshots: change each row with an UPDATE, and when Canal has sent these, run " + finish + ". Rows that you leave out stay missing."
+	}
+	return "Then have Debezium take a snapshot of the source table. The end of a blocking one ends the rebuild; after an incremental one, run " + finish + "."
+}

@@ -1,0 +1,55 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+
+	"ottla/internal/table"
+	"ottla/internal/table/change"
+	"ottla/internal/table/format"
+	"ottla/internal/table/state"
+)
+
+// The turns of a rebuild commit to the table's stage, which readers do not see. One that has read a
+// topic with all rows to its end commits them to the main branch. Then the controllers are told.
+
+// base returns the version of the table whose rows and schema a turn builds on.
+func (t *target) base() *format.Metadata { return cmp.Or(t.stage, t.metadata) }
+
+// openStage sets t.stage if the table is being rebuilt.
+func (t *target) openStage() (err error) {
+	switch {
+	case t.stored().Continues(t.table.Definition):
+		t.stage, err = t.metadata.Stage()
+	case t.table.IsRebuilding():
+		schema, _ := change.NewSchema()
+		t.stage, err = t.metadata.EmptyStage(schema)
+	}
+	return err
+}
+
+// hasAllRows reports whether the topic had all rows of a rebuild before the turn that continues
+// changes. Only bounds that were requested after that include them.
+func hasAllRows(t *table.Definition, changes []byte) bool {
+	var s change.State
+	return t.IsRebuilding() && (t.Rebuild.Confirmed || json.Unmarshal(changes, &s) == nil && s.Snapshot.Ended())
+}
+
+// afterStaging ends a turn of a rebuild, whose reading has ended with err.
+func (t *turn) afterStaging(ctx context.Context, err error) error {
+	stored := t.stored()
+	if stored.Rebuilt(t.table.Definition) {
+		return errors.Join(err, endRebuild(ctx, t.job))
+	}
+	t.behind = t.behind || err == nil && hasAllRows(t.table.Definition, state.Changes(stored.Staged))
+	return err
+}
+
+func endRebuild(ctx context.Context, j *job) error {
+	j.logger.Info("table was rebuilt") // The report ends ctx, as a pause does.
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return j.host.Controller.EndRebuild(ctx, j.table.Definition)
+}
