@@ -12,26 +12,20 @@ import (
 	"testing"
 )
 
-var changesSeed = flag.Uint64("seed", 1, "of the database's changes in TestTableOfDebezium and TestTableOfCanal")
+var changesSeed = flag.Uint64("seed", 1, "of the database's changes in the tests of current-state tables")
 
 // TestTableOfDebezium has a table follow a database through Debezium, with the documented settings.
 // The worker writes at least once.
 func TestTableOfDebezium(t *testing.T) {
 	c, p := startCapture(t), &pipeline{}
 	p.jars, p.classes = programs(t, "debezium", workerSource(t))
-	config := debeziumConfig(c.shop, c.bootstrap())
+	config := debeziumConfig(c.shop, c.site.bootstrap())
 	maps.Copy(config, map[string]string{
 		"exactly.once.support": "requested", "topic.creation.default.replication.factor": "3",
 		"decimal.handling.mode": "precise", "bigint.unsigned.handling.mode": "precise",
 	})
 	c.follow(t, "debezium", func() (kill func()) {
-		w := (&connect{broker: c.site.broker}).startWorker(t, func(file string) *program { return p.java(t, "Worker", file) },
-			"bootstrap.servers="+c.bootstrap(),
-			"config.storage.replication.factor=3", "offset.storage.replication.factor=3", "status.storage.replication.factor=3",
-			"key.converter=org.apache.kafka.connect.json.JsonConverter", "key.converter.schemas.enable=true",
-			"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=true",
-			"value.converter.replace.null.with.default=false")
-		w.answers(t)
+		w := c.site.startWorker(t, p)
 		w.succeeds(t, "PUT", "/connectors/orders/config", config, new(any))
 		w.running(t, "orders", 1)
 		return w.kill
@@ -44,7 +38,7 @@ func TestTableOfCanal(t *testing.T) {
 	p := &pipeline{flags: []string{"-Dlogback.configurationFile=pipelines/canal/logback.xml"}}
 	p.jars, p.classes = programs(t, "canal")
 	c.follow(t, "canal", func() (kill func()) {
-		server := p.java(t, "CanalServer", c.bootstrap(), captureTopic, fmt.Sprint(c.shop.port), position)
+		server := p.java(t, "CanalServer", c.site.bootstrap(), captureTopic, fmt.Sprint(c.shop.port), position)
 		return func() { dies(server) }
 	})
 }
@@ -94,14 +88,6 @@ func startCapture(t *testing.T) *capture {
 		{name: "state", values: []string{"'new'", "'sent'"}},
 	}
 	return c
-}
-
-func (c *capture) bootstrap() string {
-	var all []string
-	for _, m := range c.site.members {
-		all = append(all, m.Address())
-	}
-	return strings.Join(all, ",")
 }
 
 // follow changes the database while the connector, the table's writer and the other nodes are

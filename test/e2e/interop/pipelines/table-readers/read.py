@@ -2,6 +2,7 @@
 
 Each line of the input is a call: READER CATALOG_URL TABLE COLUMN,COLUMN,... FILTER
 The output is a line for each row, with tabs between the values, and "exit STATUS".
+A question mark after READER makes an error the output of a call that succeeds.
 """
 import datetime
 import decimal
@@ -64,9 +65,9 @@ for call in sys.stdin:
     reader, url, name, columns, where = call.strip().split(" ", 4)
     try:
         catalog = load_catalog("lake", uri=url, **{"s3.endpoint": ENDPOINT, "s3.region": os.environ["AWS_REGION"]})
-        read = {"pyiceberg": read_pyiceberg, "chdb": read_chdb}[reader]
+        read = {"pyiceberg": read_pyiceberg, "chdb": read_chdb}[reader.removesuffix("?")]
         for row in read(catalog.load_table(name), columns.split(","), where).to_pylist():
             print(*map(text, row.values()), sep="\t")
         print("exit 0", flush=True)
     except Exception as e:
-        print(f"{e!r}\nexit 1", flush=True)
+        print(f"{e!r}\nexit {0 if reader.endswith('?') else 1}", flush=True)
