@@ -268,7 +268,11 @@ func (b *Batch) collect(e *event, p *plan) {
 		b.ledger.clear(b.set, Clearing{Stamp: e.stamp()})
 		b.table.State.Empty = b.options.Partitions == 1
 	case starts && b.options.Rebuilding:
-		b.ledger.clear(b.set, Clearing{Stamp: e.stamp(), Snapshot: true})
+		first := e.stamp()
+		if s := b.table.State.Snapshot; s.Ms == e.at.Ms { // A broker may stamp its other rows earlier.
+			first.Ms = min(first.Ms, s.SentMs)
+		}
+		b.ledger.clear(b.set, Clearing{Stamp: first, Snapshot: true})
 	}
 	for n, c := range e.changes {
 		if c.op == opMove {

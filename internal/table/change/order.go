@@ -93,6 +93,12 @@ type Clearing struct {
 	Snapshot bool `json:"snapshot,omitempty"`
 }
 
+// begins reports whether c is the first row of the newest snapshot, and e another of its rows. With
+// LogAppendTime, that can have an earlier timestamp.
+func (c *Clearing) begins(e *event) bool {
+	return c.Snapshot && e.snapshot != noMarker && e.at.Ms >= e.State.Snapshot.Ms
+}
+
 // A Delete is the last change of a key.
 type Delete struct {
 	Key uint64 `json:"k,string"` // a hash
@@ -185,7 +191,7 @@ func (l *ledger) clears(times span) bool {
 func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool {
 	at := e.stamp()
 	// Its own partition is read in order, also if offsets have gone back after a divergence.
-	if l.Cleared != nil && l.Cleared.Partition != at.Partition && l.isCleared(at) {
+	if l.Cleared != nil && l.Cleared.Partition != at.Partition && !l.Cleared.begins(e) && l.isCleared(at) {
 		return false
 	}
 	l.arena.Reset()

@@ -360,3 +360,19 @@ func TestCanalMovesManyOlderKeys(t *testing.T) {
 		t.Errorf("the table has %+v", h.files)
 	}
 }
+
+// With LogAppendTime, the first row of a snapshot need not have the earliest timestamp.
+func TestSnapshotStampedByBrokers(t *testing.T) {
+	d := newDatabase(t, Options{Partitions: 2, Rebuilding: true}, "")
+	d.deliver(1, d.message("c", 9, "", "")) // The snapshot lacks it.
+	d.ms += 1000
+	first, stored := d.message("r/first", 1, "", ""), d.message("r/true", 2, "", "")
+	pending, late := d.message("r/true", 3, "", ""), d.message("r/last", 4, "", "")
+	first.ms, stored.ms, pending.ms = d.ms+5, d.ms+1, d.ms+2
+	d.deliver(1, stored)
+	d.commit()
+	d.deliver(1, pending)
+	d.deliver(0, first)
+	d.deliver(1, late)
+	d.expect("{id: 1}", "{id: 2}", "{id: 3}", "{id: 4}")
+}
