@@ -25,6 +25,7 @@ type Commit struct {
 
 	// Updates, all optional.
 	schema     *iceberg.Schema
+	hasSchema  bool // The table has it already, and it only becomes current.
 	snapshot   *Snapshot
 	main       Ref  // set together with snapshot
 	staged     bool // The snapshot goes to the stage instead, and the schema does not become current.
@@ -66,7 +67,9 @@ func (c Commit) MarshalJSON() ([]byte, error) {
 		requirements = append(requirements, object{"type": "assert-ref-snapshot-id", "ref": name, "snapshot-id": c.refs[name]})
 	}
 	updates := []any{}
-	if c.schema != nil {
+	if c.hasSchema { // Java's catalogs do not count a schema that they have as the last added one.
+		updates = append(updates, object{"action": "set-current-schema", "schema-id": c.schema.ID})
+	} else if c.schema != nil {
 		const lastAdded = -1
 		updates = append(updates,
 			object{"action": "add-schema", "schema": c.schema, "last-column-id": max(c.lastColumnID, c.schema.HighestFieldID())})

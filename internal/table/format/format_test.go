@@ -356,3 +356,16 @@ func TestCommitJSON(t *testing.T) {
 		{"action":"set-properties","updates":{"k":"v"}},
 		{"action":"remove-snapshots","snapshot-ids":[5]}]}`), ""))
 }
+
+// Java's catalogs refuse the id -1 after the addition of a schema that they have.
+func TestPublicationNamesItsSchema(t *testing.T) {
+	f := newFixture(t)
+	schema := typed.Type{Kind: typed.Struct, Fields: []typed.Field{{ID: 3, Name: "n", Type: typed.Type{Kind: typed.Int}}}}
+	f.commit(Change{Stage: must(f.EmptyStage(schema)), Schema: schema, Key: []int{}, Progress: "1"})
+	c := must(f.prepare(Change{Stage: must(f.Stage()), Publish: true, Schema: schema, Key: []int{}, Progress: "2"}))
+	if text := string(must(json.Marshal(c))); !strings.Contains(text, `"updates":[{"action":"set-current-schema","schema-id":1}`) {
+		t.Errorf("the commit is %s", text)
+	}
+	f.apply(c)
+	equal(t, f.CurrentSchemaID, 1)
+}

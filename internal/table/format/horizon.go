@@ -11,7 +11,8 @@ import (
 // properties, and three rules hold for it:
 //
 //  1. A commit adds no file whose name has a time before the horizon of its base.
-//  2. The horizon changes only together with the main branch, which fails all commits in flight.
+//  2. The horizon changes only together with the main branch or the stage, which fails all commits
+//     in flight: they require the branch's old snapshot, or have the same sequence number.
 //  3. The horizon does not decrease.
 //
 // So a file from before the horizon of some version, which that version does not reference, is in

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/apache/iceberg-go"
@@ -73,17 +74,18 @@ func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (C
 	}
 
 	commit := Expire(base, c.Expire)
+	commit.properties = map[string]string{horizonKey: decimal(horizon)}
 	if c.Stage != nil && !c.Publish {
 		return commit.toStage(base, s, schema), nil
 	}
 	commit.unstage(base)
 	if schema.ID != base.CurrentSchemaID {
-		commit.schema = schema
+		commit.schema, commit.hasSchema = schema, slices.Contains(base.Schemas, schema)
 	}
 	commit.snapshot = s
 	commit.main = base.Refs[Main] // with its retention settings
 	commit.main.SnapshotID, commit.main.Type = s.ID, Branch
-	commit.properties = map[string]string{progressKey: c.Progress, sequenceKey: decimal(s.SequenceNumber), horizonKey: decimal(horizon)}
+	commit.properties[progressKey], commit.properties[sequenceKey] = c.Progress, decimal(s.SequenceNumber)
 	maps.Copy(commit.properties, c.Properties)
 	return commit, nil
 }

@@ -42,6 +42,21 @@ func (m *Metadata) Progress() Progress {
 	return p
 }
 
+// AsOfProgress returns a view of the table, for [Metadata.Schema] and [Files], with the schema that
+// belongs to [Progress.Current]. A rollback leaves the schema, whose columns the older files may
+// have under other ids.
+func (m *Metadata) AsOfProgress() *Metadata {
+	if !m.Progress().RolledBack() {
+		return m
+	}
+	for s := range m.Ancestors(m.CurrentSnapshotID) {
+		if view, ok := m.withSchemaOf(s); ok && s.Progress() != "" {
+			return view
+		}
+	}
+	return m
+}
+
 // Progress returns the [Change.Progress] of the snapshot. It is empty for those of other engines.
 func (s *Snapshot) Progress() string { return s.Summary[progressKey] }
 

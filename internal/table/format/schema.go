@@ -42,6 +42,16 @@ func (m *Metadata) currentSchema() *iceberg.Schema {
 	return nil
 }
 
+// withSchemaOf returns a copy of m whose current schema is that of a snapshot, if that is known.
+func (m *Metadata) withSchemaOf(s *Snapshot) (_ *Metadata, ok bool) {
+	if s == nil || s.SchemaID == nil {
+		return nil, false
+	}
+	view := *m
+	view.CurrentSchemaID = *s.SchemaID
+	return &view, view.currentSchema() != nil
+}
+
 // schemaFor returns t as a schema, with the id that a catalog will give it: that of an equal
 // schema, or the next one. A nil key keeps the identifier fields.
 func (m *Metadata) schemaFor(t typed.Type, key []int) (*iceberg.Schema, error) {

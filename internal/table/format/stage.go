@@ -11,7 +11,7 @@ import (
 )
 
 // The stage is a branch in which a table is built anew, unseen by readers. It shares no snapshot
-// with the main branch. Its commits leave the table's properties, and so the horizon, as they are.
+// with the main branch. Of the table's properties, its commits change only the horizon.
 const (
 	stageBranch = "ottla-rebuild"
 	stageMaxAge = time.Minute // of its snapshots, which nobody queries
@@ -28,11 +28,10 @@ func (m *Metadata) StageProgress() string {
 // Stage returns a view of the table whose current snapshot and schema are those of the stage. The
 // table must have one. The view is for [Metadata.Schema], [Files] and [Change.Stage].
 func (m *Metadata) Stage() (*Metadata, error) {
-	view, head := *m, m.snapshot(m.Refs[stageBranch].SnapshotID)
-	if head != nil && head.SchemaID != nil {
-		if view.CurrentSnapshotID, view.CurrentSchemaID = head.ID, *head.SchemaID; view.currentSchema() != nil {
-			return &view, nil
-		}
+	head := m.snapshot(m.Refs[stageBranch].SnapshotID)
+	if view, ok := m.withSchemaOf(head); ok {
+		view.CurrentSnapshotID = head.ID
+		return view, nil
 	}
 	return nil, fmt.Errorf("%w: the branch %s has no schema", ErrUnsupported, stageBranch)
 }

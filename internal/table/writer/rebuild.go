@@ -1,7 +1,6 @@
 package writer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +15,15 @@ import (
 // topic with all rows to its end commits them to the main branch. Then the controllers are told.
 
 // base returns the version of the table whose rows and schema a turn builds on.
-func (t *target) base() *format.Metadata { return cmp.Or(t.stage, t.metadata) }
+func (t *target) base() *format.Metadata {
+	switch {
+	case t.stage != nil:
+		return t.stage
+	case t.keyed(): // Migrations and rebuilds replace columns.
+		return t.metadata.AsOfProgress()
+	}
+	return t.metadata
+}
 
 // openStage sets t.stage if the table is being rebuilt.
 func (t *target) openStage() (err error) {

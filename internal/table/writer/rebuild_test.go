@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/table"
+	"ottla/internal/table/format"
 )
 
 // envelope returns key=value for a change of Debezium. An old value of "" is no old row.
@@ -137,5 +138,60 @@ func TestKeyMovesToNewPartition(t *testing.T) {
 		c.produce(1, "a=3", "b=")
 		c.alter(func(t *table.Definition) { t.Pause = table.Pause{} })
 		c.expect("_key:_raw", "a:3")
+	})
+}
+
+func TestRebuildDeletesTheFilesThatItReplaces(t *testing.T) {
+	inCluster(t, protocol.TableDebezium, 1, func(c *cluster) {
+		c.differing()
+		c.rebuild()
+		for i := range 12 {
+			c.produce(0, envelope("u", "", time.Now().UnixMilli(), 1, "", fmt.Sprint(i)))
+			c.wait()
+		}
+		pass(3 * sweepPeriod)
+		files := 0
+		for range c.List(t.Context(), "t/data/") {
+			files++
+		}
+		if files > 4 {
+			t.Errorf("%d data files are stored", files)
+		}
+		c.alter(func(t *table.Definition) { t.Rebuild.Confirmed = true })
+		c.expect("id:v", "1:11")
+	})
+}
+
+func TestCancelledRebuildYieldsItsSpace(t *testing.T) {
+	inCluster(t, protocol.TableLastValue, 1, func(c *cluster) {
+		c.diskBytes.Store(2<<20 + 1<<19)
+		c.produce(0, "a="+noise(0))
+		c.start()
+		c.expect("_offset", "0")
+		c.alter(func(t *table.Definition) { t.Rebuild.ID = t.Version + 1 }) // It does not end.
+		c.wait()
+		c.produce(0, "a="+noise(1))
+		c.expectPause(protocol.TableNoSpace)
+		c.alter(func(t *table.Definition) { t.Rebuild, t.Pause = protocol.TableRebuild{}, table.Pause{} })
+		c.expect("_offset", "1")
+	})
+}
+
+// The older files have a converted column under its former id.
+func TestRollbackPastMigration(t *testing.T) {
+	inCluster(t, protocol.TableCanal, 1, func(c *cluster) {
+		const message = `{"data":[{"id":"%d","v":"7"}],"database":"d","isDdl":false,"mysqlType":{"id":"int","v":%q},"pkNames":["id"],"table":"t","type":"INSERT"}`
+		c.produce(0, fmt.Sprintf(message, 1, "decimal(9,0)"))
+		c.start()
+		c.expect("id", "1")
+		first := c.metadata().CurrentSnapshotID
+		c.produce(0, fmt.Sprintf(message, 2, "decimal(9,2)"))
+		c.expect("id", "1", "2")
+		want := c.rows("id", "v")
+		c.rewrite(func(m *format.Metadata) { m.CurrentSnapshotID = first })
+		pass(upkeepPeriod)
+		c.expectPause(protocol.TableRolledBack)
+		c.accept()
+		c.expect("id:v", want...)
 	})
 }

@@ -88,9 +88,15 @@ func reclaim(ctx context.Context, t *target, history time.Duration) error {
 		return err
 	}
 	before := t.metadata
-	expired := upkeep.Expired(before, upkeep.Retention{MaxAge: history, MinAge: history}, time.Now())
+	if s := t.stored(); s.Staged != "" && s.Current != "" && !t.table.IsRebuilding() {
+		// The rebuild was cancelled. Any snapshot removes its rows, and this one needs no space.
+		if err := t.addSnapshot(ctx, format.Change{Compaction: true}); err != nil {
+			return err
+		}
+	}
+	expired := upkeep.Expired(t.metadata, upkeep.Retention{MaxAge: history, MinAge: history}, time.Now())
 	if len(expired) > 0 {
-		if err := t.commit(ctx, format.Expire(before, expired)); err != nil {
+		if err := t.commit(ctx, format.Expire(t.metadata, expired)); err != nil {
 			return err
 		}
 		t.logger.Info("expired snapshots of table early, since its disk is short of space", "snapshots", len(expired))
