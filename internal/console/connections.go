@@ -37,7 +37,7 @@ func (cr *crowd) add(c *connection, limit int) {
 	victim := cr.all[i]
 	cr.all = slices.Delete(cr.all, i, i+1)
 	cr.mu.Unlock()
-	victim.Close() // its goroutine notices, and ends
+	_ = victim.Close() // its goroutine notices, and ends
 }
 
 // victimLocked returns the index of the connection to close: the one that has been idle the

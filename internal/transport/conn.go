@@ -193,7 +193,7 @@ func (c *Conn) readRequests() error {
 		if err == errIdle && !c.answers.empty() {
 			continue // a long poll is not idle
 		}
-		if err == errIdle && !login.complete() && c.peer.counted { // unlike a probe of the port
+		if errors.Is(err, errIdle) && !login.complete() && c.peer.counted { // unlike a probe of the port
 			return refuse(reasonSlowHandshake, "the client has not continued to authenticate for %s", wait)
 		}
 		if err != nil {

@@ -91,7 +91,8 @@ func TestKeycloak(t *testing.T) {
 	stolen.get(site+"/api/v1/visitor").want(t, http.StatusOK, `"groups":["interns","shop"]`)
 	b.post(site+"/sign-out", "").want(t, http.StatusNoContent, "")
 	testnode.Await(t, "both nodes refuse the session", func() bool { // nginx takes them in turn
-		return stolen.get(site+"/api/v1/visitor").status == http.StatusUnauthorized && stolen.get(site+"/api/v1/visitor").status == http.StatusUnauthorized
+		first, second := stolen.get(site+"/api/v1/visitor"), stolen.get(site+"/api/v1/visitor")
+		return first.status == http.StatusUnauthorized && second.status == http.StatusUnauthorized
 	})
 	b.get(site+"/sign-in").want(t, http.StatusOK, "kc-form-login") // though Keycloak's session lasts
 
