@@ -125,16 +125,14 @@ func (p *pool) add(it *item) {
 	p.bytes += it.bytes
 }
 
-// evict removes and returns the oldest item. If one principal has more than half of the bytes, that
-// is the oldest of its own. So no principal can push all changes of the others out.
+// evict removes and returns the oldest item, but spares the shares that have less than half the
+// median. So a few busy principals cannot push all changes of the others out, and principals that
+// are about equally busy lose theirs by age. The spared shares have less than half of the pool.
 func (p *pool) evict() *item {
 	var from *share
+	spared := p.medianShare() / 2
 	for _, sh := range p.shares {
-		if sh.bytes > p.bytes/2 {
-			from = sh
-			break
-		}
-		if from == nil || byAge(sh.items[0], from.items[0]) < 0 {
+		if sh.bytes >= spared && (from == nil || byAge(sh.items[0], from.items[0]) < 0) {
 			from = sh
 		}
 	}
@@ -146,4 +144,19 @@ func (p *pool) evict() *item {
 		delete(p.shares, it.Principal)
 	}
 	return it
+}
+
+// medianShare returns the bytes of the share that has the pool's middle byte, if the shares are
+// ordered by size. The pool must not be empty.
+func (p *pool) medianShare() int64 {
+	sizes := make([]int64, 0, len(p.shares))
+	for _, sh := range p.shares {
+		sizes = append(sizes, sh.bytes)
+	}
+	slices.Sort(sizes)
+	i := 0
+	for sum := sizes[0]; sum <= p.bytes/2; sum += sizes[i] {
+		i++
+	}
+	return sizes[i]
 }
