@@ -15,6 +15,7 @@ import (
 	"ottla/internal/audit"
 	"ottla/internal/console"
 	"ottla/internal/console/pages"
+	"ottla/test/testenv"
 )
 
 // expectAudited checks that the newest change of the audit trail is vera's, by the console.
@@ -32,7 +33,7 @@ func (s *secured) expectAudited(action string, kind audit.Type) {
 // auditedElsewhere are the routes whose change needs a set-up, with the test that checks its entry.
 var auditedElsewhere = map[string]string{
 	"transactions/{name}/abort": "TestTransactions", "mirrors/{name}/pause": "TestMirrors", "groups/{name}/replay": "TestReplayDeadLetters",
-	"topics/{name}/reassignments": "none: a single broker has nothing to reassign, and test/audit has the request",
+	"topics/{name}/reassignments": "TestReassignmentIsAudited in test/signin",
 }
 
 // TestEveryChangeNamesThePerson fails for a new route of a change, until it has a step.
@@ -68,6 +69,33 @@ func TestEveryChangeNamesThePerson(t *testing.T) {
 	}
 	if len(untested) > 0 {
 		t.Errorf("no step shows an entry of the audit trail for %q", untested)
+	}
+}
+
+func TestBenchIsAudited(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	s := startSecured(t)
+	s.grant("ALLOW ALL CLUSTER", "ALLOW ALL TOPIC *")
+	url, site := s.vera+"/api/v1/bench", s.broker.ConsoleURL()
+	stop := func() {
+		if status, answer := send(t, http.MethodDelete, url, site, ""); status != http.StatusOK {
+			t.Fatalf("status %d, %s", status, answer)
+		}
+	}
+	stop() // of no run, which changes nothing
+	if status, answer := whenIdle(t, url, site, `{"records": 20000000, "size": 100, "acks": "all", "compression": "lz4"}`); status != http.StatusAccepted {
+		t.Fatalf("status %d, %s", status, answer)
+	}
+	stop()
+	var got []string
+	for _, e := range ask[pages.Audit](t, s.admin+"/api/v1/audit?user=vera").Entries {
+		if e.Type == audit.Bench {
+			got = append(got, fmt.Sprint(e.Action, " ", e.Address, " ", len(e.Changes)))
+		}
+	}
+	if want := []string{"stop 127.0.0.1 0", "start 127.0.0.1 4"}; !slices.Equal(got, want) {
+		t.Errorf("vera's entries are %q, want %q", got, want)
 	}
 }
 

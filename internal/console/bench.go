@@ -49,11 +49,14 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 		}
 	}))))
 	mux.Handle("DELETE"+path, onlyWhoMayChange(o.ReadOnly, onlyFromHere(whenReady(a, func(w http.ResponseWriter, r *http.Request) {
-		if err := a.pagesFor(r).EndBench(); err != nil {
+		stopped, err := a.pagesFor(r).EndBench()
+		if err != nil {
 			refuse(w, statusOf(err), err)
 			return
 		}
-		o.Audit.Record(auth.With(r.Context(), personOf(r)), audit.New("stop", audit.Bench, ""))
+		if stopped {
+			o.Audit.Record(auth.With(r.Context(), personOf(r)), audit.New("stop", audit.Bench, ""))
+		}
 		sendNew(w, http.StatusOK, struct{}{})
 	}))))
 }

@@ -134,17 +134,18 @@ func (p *Pages) BeginBench(ctx context.Context, dir string, order BenchOrder) er
 	return nil
 }
 
-// EndBench stops the run that the page has begun, if there is one. It is not saved.
-func (p *Pages) EndBench() error {
+// EndBench stops the run that the page has begun, and reports whether there was one. It is not
+// saved.
+func (p *Pages) EndBench() (stopped bool, err error) {
 	if err := p.authorizeCluster(auth.Alter); err != nil {
-		return err
+		return false, err
 	}
 	p.bench.mu.Lock()
 	defer p.bench.mu.Unlock()
 	if p.bench.mu.running != nil {
 		p.bench.mu.running.stop()
 	}
-	return nil
+	return p.bench.mu.running != nil, nil
 }
 
 // benchTopic returns the name of the topic of this node's runs.
