@@ -62,6 +62,9 @@ func (t *turn) changeTable(req *protocol.WriteTableRequest) (*protocol.Table, er
 	switch {
 	case req.Op == protocol.CreateTable && current == nil:
 		return t.createTable(&req.Table)
+	case req.Op == protocol.CreateTable && current.Spec.Topic != req.Table.Spec.Topic: // which the client may not even see
+		return nil, refuse(kerr.DuplicateResource, "Table %s already exists, for another topic. "+
+			"Choose a longer name, such as --name %[1]s_2, or ask its owner or an administrator to delete it.", name)
 	case req.Op == protocol.CreateTable && current.ID != req.Table.ID:
 		return nil, refuse(kerr.DuplicateResource, "Table %s already exists. Delete it, or choose another name.", name)
 	case current == nil || current.ID != req.Table.ID:
@@ -161,6 +164,9 @@ func checkTableOptions(img *metadata.Image, s protocol.TableSpec) error {
 func (t *turn) updateTable(table protocol.Table, spec protocol.TableSpec) (*protocol.Table, error) {
 	if err := cmp.Or(checkTableSpec(spec), checkTableOptions(t.image(), spec)); err != nil {
 		return nil, err
+	}
+	if table.Spec == spec {
+		return &table, nil
 	}
 	table.Spec.RetentionMs, table.Spec.HistoryMs = spec.RetentionMs, spec.HistoryMs
 	if table.Spec.IntervalMs, table.Spec.Upkeep = spec.IntervalMs, spec.Upkeep; table.Spec != spec {

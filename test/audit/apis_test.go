@@ -61,6 +61,14 @@ func scenarios() []scenario {
 	var voter [16]byte
 	acl := kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:shop").AllowHosts("*").Operations(kadm.OpRead)
 	table := protocol.TableSpec{Name: "t", Topic: "t", Mode: protocol.TableAppend}
+	current := protocol.TableSpec{Name: "t_now", Topic: "t", Mode: protocol.TableDebezium, IntervalMs: 60_000}
+	alterCurrent := func(op protocol.TableOp) func(*cluster) {
+		return func(c *cluster) {
+			if resp := c.send(4, &protocol.AlterTableRequest{Op: op, Spec: current}).(*protocol.AlterTableResponse); resp.ErrorCode != 0 {
+				c.t.Errorf("%s: %+v", op, resp)
+			}
+		}
+	}
 	return []scenario{
 		{"CreateTopics", `create topic t: id >\S+ partitions >1 replicas >2 retention.ms >86400000`, func(c *cluster) {
 			c.createTopic("t", []int32{4, 2}, "retention.ms=86400000")
@@ -142,6 +150,16 @@ func scenarios() []scenario {
 		{"AlterTable", "delete table t: mode append> pause user> topic t> upkeep false>", func(c *cluster) {
 			c.send(4, &protocol.AlterTableRequest{Op: protocol.DeleteTable, Spec: table})
 		}},
+		{"AlterTable", "create table t_now: .*", alterCurrent(protocol.CreateTable)},
+		{"AlterTable", "update table t_now: intervalMs 60000>120000 upkeep false>true", func(c *cluster) {
+			current.IntervalMs, current.Upkeep = 120_000, true
+			alterCurrent(protocol.UpdateTable)(c)
+		}},
+		{"AlterTable", "", alterCurrent(protocol.UpdateTable)},
+		{"AlterTable", "rebuild table t_now:", alterCurrent(protocol.RebuildTable)},
+		{"AlterTable", "finish-rebuild table t_now:", alterCurrent(protocol.FinishRebuild)},
+		{"AlterTable", "cancel-rebuild table t_now:", alterCurrent(protocol.CancelRebuild)},
+		{"AlterTable", "delete table t_now: .*", alterCurrent(protocol.DeleteTable)},
 		{"AlterMirror", `create mirror m: .* source >node:9092 .* sourceConfig >\[hidden\] state >mirroring topics >copied`, func(c *cluster) {
 			source, connect, err := testnode.StartIn(c.t, c.network, testnode.Options(c.t, testnode.NewDisk(c.t), map[string]string{"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093"}))
 			c.ok(err)
