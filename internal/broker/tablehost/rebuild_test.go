@@ -24,6 +24,7 @@ func TestTableIsInexactUntilRebuilt(t *testing.T) {
 		appended.Mode = protocol.TableAppend
 		c.ok(c.alter("admin", protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: appended}))
 		c.refused("an append table", c.alter("admin", protocol.AlterTableRequest{Op: protocol.RebuildTable, Spec: appended}), kerr.InvalidRequest)
+		c.settle() // the broker starts its engine after it has applied the first table
 		controller := c.engines[0].Host().Controller
 		for i, cause := range append([]protocol.TableCause{protocol.TableBadRecord}, slices.Repeat([]protocol.TableCause{protocol.TableRolledBack}, 10)...) {
 			c.ok(controller.Pause(t.Context(), c.table("t"), table.Pause{Cause: cause, Evidence: fmt.Sprint(i)}))
