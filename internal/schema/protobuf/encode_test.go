@@ -44,6 +44,9 @@ func TestEncode(t *testing.T) {
 
 		` {"big_number": "7", "at": null} `:        `{"bigNumber":7}`,
 		`{"any":{"@type":"x/p.L.N","f":1}}`:        `{"any":{"@type":"x/p.L.N","value":{"f":1}}}`,
+		`{"at":"2026-03-04 10:15:30+00:00"}`:       `{"at":"2026-03-04T10:15:30Z"}`,
+		`{"at":"2026-03-04T10:15:30+0100"}`:        `{"at":"2026-03-04T09:15:30Z"}`,
+		`{"at":"2026-03-04 10:15:30-02"}`:          `{"at":"2026-03-04T12:15:30Z"}`,
 		`{"mask":"aB"}`:                            `{"mask":{"paths":["a_b"]}}`,
 		`{"date":{"year":2026,"month":1,"day":2}}`: `{"date":"2026-01-02"}`,
 	} {
@@ -82,6 +85,7 @@ func TestEncodeMismatch(t *testing.T) {
 		`{"time":"6:30 PM"}`:                           "field time: the value is neither a time",
 		`{"decimal":"1250"}`:                           "field decimal: the value is neither a number",
 		`{"at":"2026-03-24T18:30:00"}`:                 "field at: invalid",
+		`{"at":"2026-03-24 18:30:00"}`:                 "field at: invalid",
 		`{"took":"5m"}`:                                "field took: invalid",
 		`{"bigNumber":-1}`:                             "field bigNumber: invalid value for uint64",
 		`{"empty":{},"took":"1s"}`:                     "field took: oneof v already has the field empty",
