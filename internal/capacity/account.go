@@ -1,5 +1,7 @@
 package capacity
 
+import "errors"
+
 // An Account is the part of a node's ledgers that belongs to state which is dropped as a whole,
 // such as that of one partition of a coordinator. It serves one goroutine at a time. A nil Account
 // admits everything and counts nothing.
@@ -46,6 +48,21 @@ func (a *Account) IsScarce(kind Kind) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.used > l.limitLocked()/2
+}
+
+// Excess returns by how many bytes a claim would exceed its principal's share, or 0 if it fits. It
+// counts no refusal.
+func (a *Account) Excess(kind Kind, c Claim) int64 {
+	if a == nil || a.ledgers[kind] == nil {
+		return 0
+	}
+	l := a.ledgers[kind]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e, ok := errors.AsType[*LimitError](l.checkLocked(c)); ok {
+		return e.Held + c.Bytes - e.Share
+	}
+	return 0
 }
 
 // Limit returns the node's whole limit of a kind in bytes, or 0 if the account has no ledger.

@@ -85,15 +85,19 @@ func (l *Ledger) Admit(c Claim) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	limit, own := l.limitLocked(), l.mu.held[c.Principal]
-	if own+c.Bytes <= c.share(limit, l.mu.used-own) {
-		return nil // the usual case needs no look at each principal
-	}
-	err := c.Check(l.kind, limit, maps.All(l.mu.held))
+	err := l.checkLocked(c)
 	if err != nil {
 		l.mu.refusals, l.mu.refused = l.mu.refusals+1, c.Principal
 	}
 	return err
+}
+
+func (l *Ledger) checkLocked(c Claim) error {
+	limit, own := l.limitLocked(), l.mu.held[c.Principal]
+	if own+c.Bytes <= c.share(limit, l.mu.used-own) {
+		return nil // the usual case needs no look at each principal
+	}
+	return c.Check(l.kind, limit, maps.All(l.mu.held))
 }
 
 // NoteRefusal counts a refusal that was decided without Admit.

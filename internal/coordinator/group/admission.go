@@ -59,22 +59,39 @@ func (m *Machine) admit(id string, more footprint) *refusalError {
 	return nil
 }
 
-// An offset takes up to twenty times its memory while a transaction changes it. In one machine, the
-// open transactions of an owner's groups may take one part in txnShare of the memory for groups
-// without a claim, and at least minTxnBytes.
-const txnShare, minTxnBytes = 64, 1 << 20
+// An allowance says how a request may enlarge existing offsets without a claim.
+type allowance struct {
+	inTxn    bool // by a copy in its transaction, which takes up to twenty times the memory
+	metadata bool // by longer metadata, up to ordinaryOffsetBytes
+}
 
-// isOrdinaryInTxn reports whether the offsets of a transaction's request stay within that bound.
-func (m *Machine) isOrdinaryInTxn(req *kmsg.OffsetCommitRequest) bool {
-	bytes := m.charges.inTxns[cmp.Or(m.touch(req.Group).owner, m.sender.principal)]
+// An owner's allowances are these parts of the memory for groups, and at least minAllowanceBytes.
+// That for transactions is for each machine. It counts what they take now, so they go on however
+// much is stored. That for metadata counts what the owner holds beyond its share on the node, since
+// metadata stays, and a failover must not renew it.
+const (
+	txnShare, metadataShare = 64, 8
+	minAllowanceBytes       = 1 << 20
+)
+
+// allowanceOf returns what is left of its owner's allowances for all offsets of a request.
+func (m *Machine) allowanceOf(req *kmsg.OffsetCommitRequest) allowance {
+	var offsets int64
 	for i := range req.Topics {
-		bytes += int64(len(req.Topics[i].Partitions)) * (pendingOffsetBytes + offsetBytes(""))
+		offsets += int64(len(req.Topics[i].Partitions))
 	}
-	return bytes <= max(m.charges.account.Limit(capacity.Groups)/txnShare, minTxnBytes)
+	account, owner := m.charges.account, cmp.Or(m.touch(req.Group).owner, m.sender.principal)
+	limit := account.Limit(capacity.Groups)
+	inTxns := m.charges.inTxns[owner] + offsets*(pendingOffsetBytes+offsetBytes(""))
+	excess := account.Excess(capacity.Groups, capacity.Claim{Principal: owner, Bytes: offsets * ordinaryOffsetBytes, Existing: true})
+	return allowance{
+		inTxn:    inTxns <= max(limit/txnShare, minAllowanceBytes),
+		metadata: excess <= max(limit/metadataShare, minAllowanceBytes),
+	}
 }
 
 // admitCommit reports whether there is memory for all offsets of a request.
-func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn, ordinary bool) bool {
+func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn, may allowance) bool {
 	var more footprint
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -83,7 +100,7 @@ func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn, or
 			more.group += topicBytes(t.Topic)
 		}
 		for j := range t.Partitions {
-			more.group += m.offsetGrowth(req.Group, stored, &t.Partitions[j], txn, ordinary)
+			more.group += m.offsetGrowth(req.Group, stored, &t.Partitions[j], txn, may)
 		}
 	}
 	return m.admit(req.Group, more) == nil
@@ -91,23 +108,28 @@ func (m *Machine) admitCommit(req *kmsg.OffsetCommitRequest, txn *runner.Txn, or
 
 // offsetGrowth returns the bytes to claim for the commit of one partition. stored are the group's
 // offsets of its topic. One transaction at a time may change an existing offset without a claim,
-// if its request is ordinary: see isOrdinaryInTxn.
-func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.OffsetCommitRequestTopicPartition, txn *runner.Txn, ordinary bool) int64 {
-	after := offsetBytes("")
+// within the allowance. Metadata that keeps its rounded length never needs one.
+func (m *Machine) offsetGrowth(group string, stored topicOffsets, p *kmsg.OffsetCommitRequestTopicPartition, txn *runner.Txn, may allowance) int64 {
+	metadata := ""
 	if p.Metadata != nil {
-		after = offsetBytes(*p.Metadata)
+		metadata = *p.Metadata
 	}
+	after := offsetBytes(metadata)
 	i, exists := stored.find(p.Partition)
 	if txn != nil {
 		producers := m.offsets.open[group][offsetKey{group, stored.name, p.Partition}]
-		if _, own := producers[txn.ProducerID]; !exists || !own && (len(producers) > 0 || !ordinary) {
+		if _, own := producers[txn.ProducerID]; !exists || !own && (len(producers) > 0 || !may.inTxn) {
 			return after + pendingOffsetBytes
 		}
 	}
 	if !exists {
 		return after
 	}
-	return growth(offsetBytes(stored.partitions[i].metadata), after, ordinaryOffsetBytes)
+	old := stored.partitions[i].metadata
+	if roundedLength(metadata) <= roundedLength(old) || may.metadata && after <= ordinaryOffsetBytes {
+		return 0
+	}
+	return after - offsetBytes(old)
 }
 
 // knownAs returns the id under which a group knows the sender of a request, who may take the place

@@ -44,6 +44,17 @@ func offsetBytes(metadata string) int64 {
 	return stored + details + int64(len(metadata))
 }
 
+// roundedLength returns the length up to which a commit may always replace metadata.
+func roundedLength(metadata string) int64 {
+	const step = 16
+	return int64(len(metadata)+step-1) / step * step
+}
+
+// reserveBytes returns the charge for metadata that takes no memory, since it equals that of the
+// neighbouring offset. The next commit may make it differ, and cannot be refused. With the reserve,
+// that about doubles the charge of an offset at most.
+func reserveBytes(metadata string) int64 { return roundedLength(metadata) / 2 }
+
 func sharePartitionBytes(group string) int64 { return 256 + int64(len(group)) }
 
 // footprint returns what a group id takes while it is not packed. Its time does not grow with
@@ -88,7 +99,10 @@ func packedBytes(id string, p packedGroup, offsets groupOffsets) int64 {
 	const entry, listedGroup, listedTopic, listedOffset = 96, 256, 32, 24
 	listed := listedGroup
 	for _, t := range offsets.topics {
-		listed += listedTopic + listedOffset*len(t.partitions)
+		listed += listedTopic
+		for _, s := range t.partitions {
+			listed += listedOffset + int(reserveBytes(s.metadata))
+		}
 	}
 	size := len(id) + len(p.data)
 	return int64(max(listed, entry+size+size/8)) // the eighth is for the allocator's size classes

@@ -319,7 +319,7 @@ func TestOpenTransactionsAreBounded(t *testing.T) {
 	for i := range groups {
 		inTxn("User:a", fmt.Sprint(i), 1)
 	}
-	if used := w.used(); used > limit+minTxnBytes {
+	if used := w.used(); used > limit+minAllowanceBytes {
 		t.Errorf("%d groups take %d bytes in a transaction, at a limit of %d", groups, used, limit)
 	}
 	if got := inTxn("User:b", "b", 2); got != 0 {
@@ -331,12 +331,50 @@ func TestOpenTransactionsAreBounded(t *testing.T) {
 	}
 }
 
-// TestEqualMetadataIsChargedOnce: franz-go commits its member id with each offset.
-func TestEqualMetadataIsChargedOnce(t *testing.T) {
+// TestMetadataIsBounded: a runaway fills its share, and then gives each offset metadata of its own.
+func TestMetadataIsBounded(t *testing.T) {
+	const limit = 2 << 20
+	for _, c := range []struct {
+		partitions    int32
+		before, after int // lengths of the metadata
+	}{{12, 0, 150}, {160, 0, 150}, {160, 1, 16}, {160, 40, 48}, {160, 144, 144}, {200, 1, 16}, {10, 4000, 4000}} {
+		w := newLimitedWorld(t, c.partitions, fmt.Sprint(capacity.Groups.Key(), "=", limit))
+		w.discard = true
+		commit := func(principal, group string, length int, differs bool) bool {
+			req := w.commitOf(group, strings.Repeat("x", length))
+			for i := 0; differs && i < int(c.partitions); i++ {
+				req.Topics[0].Partitions[i].Metadata = new(fmt.Sprintf("%0*d", length, i))
+			}
+			return w.as(principal, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+		}
+		commit("User:b", "b", 0, false)
+		groups, refused := 0, 0
+		for commit("User:a", fmt.Sprint(groups), c.before, false) {
+			groups++
+		}
+		for i := range groups {
+			if !commit("User:a", fmt.Sprint(i), c.after, true) {
+				refused++
+			}
+		}
+		if t.Logf("%+v: %d of %d commits are refused, at %.2f times the limit", c, refused, groups, float64(w.used())/limit); w.used() > 2*limit {
+			t.Error("that is over twice the limit")
+		}
+		if c.before > 0 && refused > 0 || !commit("User:a", fmt.Sprint(groups-1), c.before, false) {
+			t.Error("metadata that keeps about its size is refused")
+		}
+		if !commit("User:b", "b", 150, true) {
+			t.Error("the metadata of another principal cannot grow")
+		}
+	}
+}
+
+// TestEqualMetadataIsChargedLess: franz-go commits its member id with each offset.
+func TestEqualMetadataIsChargedLess(t *testing.T) {
 	w := newLimitedWorld(t, 200)
 	heap, charged := w.measure(func(group string) { w.as("User:a", w.commitOf(group, "kgo-7a1c9f0e-3b52-4d8a-9c67-0e5f2b8d4a13")) })
-	if t.Logf("%d bytes of heap, %d charged", heap, charged); charged < heap || charged > heap*3/2 {
-		t.Error("the charge has to be one to one and a half times the heap")
+	if t.Logf("%d bytes of heap, %d charged", heap, charged); charged < heap || charged > 2*heap {
+		t.Error("the charge has to be one to two times the heap")
 	}
 }
 

@@ -25,8 +25,8 @@ func (m *Machine) commitAll(req *kmsg.OffsetCommitRequest, refusal int16, txn *r
 	if req.RetentionTimeMillis != -1 {
 		expireMs = m.nowMs() + req.RetentionTimeMillis
 	}
-	ordinary := txn == nil || m.isOrdinaryInTxn(req)
-	full := refusal == 0 && !m.admitCommit(req, txn, ordinary)
+	may := m.allowanceOf(req)
+	full := refusal == 0 && !m.admitCommit(req, txn, may)
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, 0, len(req.Topics))
 	for i := range req.Topics {
@@ -39,7 +39,7 @@ func (m *Machine) commitAll(req *kmsg.OffsetCommitRequest, refusal int16, txn *r
 			if code == 0 {
 				code = refusal
 			}
-			if code == 0 && full && m.offsetGrowth(req.Group, m.offsets.committed[req.Group].topic(t.Topic), p, txn, ordinary) > 0 {
+			if code == 0 && full && m.offsetGrowth(req.Group, m.offsets.committed[req.Group].topic(t.Topic), p, txn, may) > 0 {
 				code = kerr.PolicyViolation.Code
 			}
 			if code == 0 {

@@ -73,13 +73,12 @@ func (t topicOffsets) share(i int, d offsetDetails) *offsetDetails {
 }
 
 // bytes returns the charge for up to n offsets from index i on. Metadata that an offset shares with
-// the one before counts once. Long metadata counts for each, since the next commit may replace it
-// by as much without a claim, and need not share that.
+// the one before counts only with its reserve, unless it is long.
 func (t topicOffsets) bytes(i, n int) (sum int64) {
 	for end := min(i+n, len(t.partitions)); i < end; i++ {
 		bytes := offsetBytes(t.partitions[i].metadata)
 		if i > 0 && t.partitions[i].offsetDetails == t.partitions[i-1].offsetDetails && bytes <= ordinaryOffsetBytes {
-			bytes = offsetBytes("")
+			bytes = offsetBytes("") + reserveBytes(t.partitions[i].metadata)
 		}
 		sum += bytes
 	}

@@ -16,9 +16,13 @@ import (
 // with its offsets, into one string. [Machine.group] unpacks it, and the end of the step packs it
 // again. No other code sees the difference.
 
-// maxPackedOffsetsBytes is the size of the unpacked offsets up to which a group is packed. A larger
-// group would gain little, and each commit would have to copy it.
-const maxPackedOffsetsBytes = 8 << 10
+// A group is packed up to these sizes of its unpacked offsets, without and with their metadata. A
+// larger group would gain little, and each commit would have to copy it. Ordinary metadata always
+// fits, so it does not multiply the charge by keeping a group unpacked.
+const (
+	maxPackedOffsetsBytes = 8 << 10
+	maxPackedBytes        = 48 << 10
+)
 
 // A packedGroup is a [wholeGroup] as a sequence of varints and strings. It exists only in memory.
 type packedGroup struct {
@@ -98,7 +102,7 @@ func (m *Machine) unpackReadersOf(topics []runner.DeletedTopic) {
 
 // isPackable reports whether an active group has nothing that an encoded one would lack.
 func (m *Machine) isPackable(id string) bool {
-	if len(m.offsets.open[id]) > 0 || m.offsets.committed[id].bytes > maxPackedOffsetsBytes {
+	if len(m.offsets.open[id]) > 0 || !m.offsets.committed[id].isSmall() {
 		return false
 	}
 	switch g := m.active[id].(type) {
@@ -108,6 +112,18 @@ func (m *Machine) isPackable(id string) bool {
 		return g.isUnused() && len(g.target)+len(g.regexes)+len(g.owner) == 0 && g.matching == nil && !g.old
 	}
 	return false
+}
+
+// isSmall reports whether offsets are few enough to be packed.
+func (g groupOffsets) isSmall() bool {
+	if g.bytes > maxPackedBytes {
+		return false
+	}
+	var bytes int64
+	for _, t := range g.topics {
+		bytes += topicBytes(t.name) + int64(len(t.partitions))*offsetBytes("")
+	}
+	return bytes <= maxPackedOffsetsBytes
 }
 
 // pack packs a group for which isPackable holds, and returns the bytes to charge for it.
