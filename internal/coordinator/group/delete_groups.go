@@ -17,14 +17,15 @@ func (m *Machine) deleteGroups(req *kmsg.DeleteGroupsRequest) {
 	if left == 0 {
 		m.reply(resp)
 	}
-	for i, id := range req.Groups {
+	m.sweep(0, len(req.Groups), func(i int) {
+		id := req.Groups[i]
 		m.deleteGroup(id, func(code int16, message *string) {
 			resp.Groups[i] = kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: code, ErrorMessage: message}
 			if left--; left == 0 {
 				m.answer(ticket, resp)
 			}
 		})
-	}
+	}, nil)
 }
 
 // deleteGroup calls done once, in this step or a later one.

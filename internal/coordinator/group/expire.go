@@ -5,14 +5,22 @@ import "maps"
 // expire deletes offsets that have been of no use for offsets.retention.minutes, and groups that
 // are left with nothing. Source: KIP-211; OffsetMetadataManager.cleanupExpiredOffsets.
 func (m *Machine) expire() {
+	var ids []string
 	for id, whole := range m.all() {
-		if _, packed := m.packed[id]; packed && !m.mayExpire(whole) {
-			continue
-		}
-		if g := m.group(id); m.expireOffsets(id, g) {
-			g.delete()
+		if _, packed := m.packed[id]; !packed || m.mayExpire(whole) {
+			ids = append(ids, id)
 		}
 	}
+	m.sweep(0, len(ids), func(i int) {
+		// Other timers fire after the first part, and may have removed the group.
+		if g := m.group(ids[i]); g != nil && m.expireOffsets(ids[i], g) {
+			g.delete()
+		}
+	}, m.endExpiry)
+}
+
+// endExpiry forgets what else is old, and sets the timer of the next expiry.
+func (m *Machine) endExpiry() {
 	m.forgetFences()
 	m.deletedShares.expire(m.isOld)
 	maps.DeleteFunc(m.offsets.read, func(k groupTopic, atMs int64) bool { return m.active[k.group] == nil || m.isOld(atMs) })

@@ -13,6 +13,7 @@
 //     tasks the coordinator assigns (KIP-1071)
 //   - offsets.go: committed offsets, of groups of any type
 //   - packed.go: groups without members, in little memory
+//   - sweep.go: changes of many groups, in little memory
 //   - admission.go, charges.go, footprint.go: the limits on the memory of groups
 //
 // What always holds:

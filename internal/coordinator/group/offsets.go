@@ -68,31 +68,6 @@ func (o *offsets) keys(group string) []offsetKey {
 	return slices.Compact(keys)
 }
 
-// ofTopics returns, by topic, the partitions for which any group has an offset, committed or
-// pending. It looks at each group once, however many topics there are.
-func (o *offsets) ofTopics(topics []runner.DeletedTopic) map[string]map[offsetKey]struct{} {
-	found := make(map[string]map[offsetKey]struct{}, len(topics))
-	for _, t := range topics {
-		found[t.Name] = map[offsetKey]struct{}{}
-	}
-	collect := func(groups offsetTable) {
-		for group, ofGroup := range groups {
-			for _, t := range ofGroup.topics {
-				if keys := found[t.name]; keys != nil {
-					for _, p := range t.partitions {
-						keys[offsetKey{group, t.name, p.partition}] = struct{}{}
-					}
-				}
-			}
-		}
-	}
-	collect(o.committed)
-	for _, groups := range o.pending {
-		collect(groups)
-	}
-	return found
-}
-
 // commit replays a commit outside of transactions.
 func (o *offsets) commit(k offsetKey, c offset) {
 	o.seq++
@@ -226,15 +201,42 @@ func (m *Machine) deleteOffsetsOfTopics(deleted []runner.DeletedTopic) {
 	if len(deleted) == 0 {
 		return
 	}
-	m.unpackReadersOf(deleted)
-	keys := m.offsets.ofTopics(deleted)
+	ids := make(map[string][]uuid.UUID, len(deleted))
 	for _, t := range deleted {
-		for _, k := range slices.SortedFunc(maps.Keys(keys[t.Name]), compareKeys) {
-			if m.offsets.isOf(k, t.ID) {
+		ids[t.Name] = append(ids[t.Name], t.ID)
+	}
+	readers := m.readersOf(func(topic string) bool { return ids[topic] != nil })
+	m.sweep(0, len(readers), func(i int) {
+		m.group(readers[i]) // unpacks it
+		for _, k := range m.offsets.keys(readers[i]) {
+			if slices.ContainsFunc(ids[k.topic], func(id uuid.UUID) bool { return m.offsets.isOf(k, id) }) {
 				m.deleteOffset(k)
 			}
 		}
+	}, nil)
+}
+
+// readersOf returns the groups that have an offset, committed or pending, of a topic that matches,
+// by id. Packed groups stay packed.
+func (m *Machine) readersOf(matches func(topic string) bool) (ids []string) {
+	look := func(id string, g groupOffsets) {
+		if slices.ContainsFunc(g.topics, func(t topicOffsets) bool { return matches(t.name) }) {
+			ids = append(ids, id)
+		}
 	}
+	for id, p := range m.packed {
+		look(id, m.decode(id, p).offsets)
+	}
+	for id, g := range m.offsets.committed {
+		look(id, g)
+	}
+	for _, table := range m.offsets.pending {
+		for id, g := range table {
+			look(id, g)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func compareKeys(a, b offsetKey) int {

@@ -7,8 +7,6 @@ import (
 	"unique"
 
 	"github.com/twmb/franz-go/pkg/kbin"
-
-	"ottla/internal/coordinator/runner"
 )
 
 // An application that takes a new group id for each run leaves a group behind each time, which
@@ -83,19 +81,6 @@ func (m *Machine) all() iter.Seq2[string, wholeGroup] {
 			if g.group != nil && !yield(id, g) {
 				return
 			}
-		}
-	}
-}
-
-// unpackReadersOf unpacks the groups that have an offset of one of some topics.
-func (m *Machine) unpackReadersOf(topics []runner.DeletedTopic) {
-	names := make(map[string]bool, len(topics))
-	for _, t := range topics {
-		names[t.Name] = true
-	}
-	for id, p := range m.packed {
-		if slices.ContainsFunc(m.decode(id, p).offsets.topics, func(t topicOffsets) bool { return names[t.name] }) {
-			m.group(id)
 		}
 	}
 }

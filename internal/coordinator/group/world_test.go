@@ -159,6 +159,9 @@ func (w *world) take(out runner.Output) []runner.Answer {
 		a.Response.(kmsg.Response).AppendTo(nil)
 		delete(w.started, a.Ticket)
 	}
+	if out.Rest != nil {
+		return append(out.Answers, w.take(out.Rest())...)
+	}
 	return out.Answers
 }
 

@@ -66,6 +66,9 @@ type Output struct {
 	// Checkpoint says that Records hold the whole state, so that no earlier record is needed any
 	// more. The runner keeps the log from the checkpoint before the last.
 	Checkpoint bool
+	// Rest continues a call of Step, Tick or SetImage whose records would take too much memory at
+	// once. The runner appends Records, and calls it before any method. It is nil in the last part.
+	Rest func() Output
 }
 
 // An Answer is the answer to an operation, of the type that the operation asks for.

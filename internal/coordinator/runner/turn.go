@@ -16,20 +16,7 @@ func (p *partition[Op]) work(now time.Time) error {
 	}
 	p.mu.Unlock()
 	p.machine.SetWritable(writable)
-	p.update(now, deleted)
-	for _, c := range inbox {
-		if !writable && p.runner.options.Writes(c.op) {
-			c.done(nil, ErrNotWritten)
-			continue
-		}
-		p.tickets++
-		p.parked[p.tickets] = c.done
-		p.hold(p.machine.Step(now, p.tickets, c.op))
-	}
-	if due, ok := p.machine.Due(); ok && !due.After(now) {
-		p.hold(p.machine.Tick(now))
-	}
-	if err := p.appendPending(now); err != nil {
+	if err := p.drive(now, inbox, deleted, writable); err != nil {
 		p.mu.Lock()
 		p.mu.deleted = append(deleted, p.mu.deleted...) // the next machine has to hear of them as well
 		p.mu.Unlock()
@@ -44,18 +31,53 @@ func (p *partition[Op]) work(now time.Time) error {
 	return nil
 }
 
+// drive makes a turn's calls of the machine, and appends their records. After an error, the
+// operations that it has not performed are parked, and fail with the others.
+func (p *partition[Op]) drive(now time.Time, inbox []call[Op], deleted []DeletedTopic, writable bool) error {
+	err := p.update(now, deleted)
+	for _, c := range inbox {
+		if !writable && p.runner.options.Writes(c.op) {
+			c.done(nil, ErrNotWritten)
+			continue
+		}
+		p.tickets++
+		p.parked[p.tickets] = c.done
+		if err == nil {
+			err = p.holdAll(now, p.machine.Step(now, p.tickets, c.op))
+		}
+	}
+	if due, ok := p.machine.Due(); err == nil && ok && !due.After(now) {
+		err = p.holdAll(now, p.machine.Tick(now))
+	}
+	if err != nil {
+		return err
+	}
+	return p.appendPending(now)
+}
+
 // update tells the machine what changed around it. The inbox was emptied before, so the machine
 // knows at least the image that each operation was submitted with.
-func (p *partition[Op]) update(now time.Time, deleted []DeletedTopic) {
+func (p *partition[Op]) update(now time.Time, deleted []DeletedTopic) error {
 	current := p.runner.current.Load()
 	if current == p.known && len(deleted) == 0 {
-		return
+		return nil
 	}
 	if current.Config != p.known.Config {
 		p.machine.Configure(current.Config)
 	}
 	p.known = current
-	p.hold(p.machine.SetImage(now, current.image, deleted))
+	return p.holdAll(now, p.machine.SetImage(now, current.image, deleted))
+}
+
+// holdAll is hold for all parts of an output. It appends each part before it asks for the next.
+func (p *partition[Op]) holdAll(now time.Time, out Output) error {
+	for p.hold(out); out.Rest != nil; p.hold(out) {
+		if err := p.appendPending(now); err != nil {
+			return err
+		}
+		out = out.Rest()
+	}
+	return nil
 }
 
 // hold keeps an output until its records are replicated.
