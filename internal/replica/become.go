@@ -243,11 +243,16 @@ func (p *Partition) open() error {
 		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
 			"or, if that is lost permanently, stop it and run `ottla log forget-store` on the partition's directory", "topic", p.topic, "partition", p.id)
 	}
+	firstProducerID, err := p.firstProducerIDOf(log)
+	if err != nil {
+		return err
+	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)
 	log.IntegrityKeeper().OnChange(p.wakeRepair)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.firstProducerID = firstProducerID
 	p.useLocked(log)
 	p.mu.ages.Begin(log.End().Offset, time.Since(p.set.started))
 	p.mu.state = state.New(p.set.nodeID, hw, log.End().Offset)
@@ -281,6 +286,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := p.prepareMirrored(log, target); err != nil {
 		return err
 	}
+	p.untrackIfUnclean(log, target)
 	var err error
 	lastResort := target.Leader == p.set.nodeID && target.LeaderRecoveryState == metadata.Recovering && log.Integrity().IsIncomplete()
 	switch {

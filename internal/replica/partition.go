@@ -50,6 +50,9 @@ type Partition struct {
 	id      int32
 	// firstProducerID is above the ids that may have written to a deleted topic of this name.
 	firstProducerID int64
+	// producerIDAtStart is the next producer id as of the broker's start, if the replica was placed
+	// here by then, and otherwise 0.
+	producerIDAtStart int64
 
 	metrics *topicMetrics
 	// received and sent count bytes of batches that clients wrote and read here.

@@ -1,6 +1,9 @@
 package replica
 
-import "ottla/internal/metadata"
+import (
+	"ottla/internal/metadata"
+	"ottla/internal/storage"
+)
 
 // A log refuses a batch that would overtake its producer's first one, if it can tell that the
 // producer is new: see [producerstate.State.CheckFirst]. This file has what the metadata adds to
@@ -27,6 +30,27 @@ func (s *Set) trackNewProducers(before, now *metadata.Image) {
 		if log := p.view.Load().log; log != nil {
 			log.Producers().TrackFrom(before.NextProducerID)
 		}
+	}
+}
+
+// firstProducerIDOf returns the firstProducerID for a log that has just been opened. Only a
+// snapshot keeps it over a restart. Without one, the topic may have replaced another before the
+// broker's start.
+func (p *Partition) firstProducerIDOf(log *storage.Log) (int64, error) {
+	if p.producerIDAtStart <= p.firstProducerID {
+		return p.firstProducerID, nil
+	}
+	if saved, err := log.HasProducerSnapshot(); saved || err != nil {
+		return p.firstProducerID, err
+	}
+	return p.producerIDAtStart, nil
+}
+
+// untrackIfUnclean lets all producers of today continue if target's leader may lack acknowledged
+// batches. Followers do so too, since they may lead later.
+func (p *Partition) untrackIfUnclean(log *storage.Log, target *metadata.Partition) {
+	if target.LeaderRecoveryState == metadata.Recovering {
+		log.Producers().SetFirstID(p.set.Image().NextProducerID)
 	}
 }
 

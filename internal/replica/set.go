@@ -380,6 +380,9 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 				config = &made
 			}
 			p = newPartition(s, c.Name(), c.ID(), pc.ID, s.placement.place(c, pc, first), config, s.metrics.traffic.topic(c.Name()))
+			if first {
+				p.producerIDAtStart = img.NextProducerID
+			}
 			if s.placement.hasVanished(p, pc.New, first) {
 				p.placed = &placedAsMissing
 			}
