@@ -38,7 +38,7 @@ var codeRemedies = map[int16]string{
 	kerr.InvalidUpdateVersion.Code:     "choose another level",
 	kerr.InvalidRegularExpression.Code: "correct or shorten the expression, or raise ottla.regex.max.steps",
 	kerr.InvalidRecord.Code:            "correct the records; the producer's error names the first that is invalid",
-	kerr.OutOfOrderSequenceNumber.Code: "the producer sends its batches again in order",
+	kerr.OutOfOrderSequenceNumber.Code: "the producer sends its batches again in order; restart one that reports a fatal error",
 	kerr.MessageTooLarge.Code:          "send smaller batches, or raise max.message.bytes or ottla.produce.max.decompressed.bytes",
 	kerr.KafkaStorageError.Code:        "ottla cluster health names the disk or the object store that is full or has failed",
 	kerr.CorruptMessage.Code:           "ottla cluster health names a corrupt replica; a producer has to send its batch again",

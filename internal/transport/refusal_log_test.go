@@ -67,6 +67,19 @@ func TestRefusalsAreLogged(t *testing.T) {
 	})
 }
 
+func TestOvertakingBatchIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(_ context.Context, r *Request) (Response, Pending) {
+			r.ErrorCode = kerr.OutOfOrderSequenceNumber.Code
+			return r.Body.ResponseKind(), nil
+		}, nil)
+		c := f.dial()
+		send(t, c, request(&kmsg.ProduceRequest{Version: 9, Acks: -1}, 1))
+		wantID(t, c, 1)
+		wantLines(t, f, `clientId=tester api=Produce error=OUT_OF_ORDER_SEQUENCE_NUMBER message="" remedy="the producer sends its batches again in order; restart`)
+	})
+}
+
 // TestEarlyFetchIsLogged: the Fetch that keeps the most ends, whether it came first or last.
 func TestEarlyFetchIsLogged(t *testing.T) {
 	for _, keeps := range [][]int64{{5 << 20, 4 << 20}, {4 << 20, 5 << 20}} {

@@ -260,6 +260,7 @@ func (p *permissions) mayAlter(ctx context.Context, kind kmsg.ConfigResourceType
 	} else if kind == kmsg.ConfigResourceTypeGroupConfig && deadLetterTopic != nil {
 		if why := p.refuseDeadLetters(ctx, name, strings.TrimSpace(*deadLetterTopic)); why != "" {
 			refusal.ErrorCode, refusal.ErrorMessage = kerr.TopicAuthorizationFailed.Code, &why
+			p.authorizer.LogRefusal(ctx, "denied a dead-letter topic", why)
 		}
 	}
 	return refusal, refusal.ErrorCode == 0

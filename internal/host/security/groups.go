@@ -62,7 +62,7 @@ func (a *Authorizer) MayForward(ctx context.Context, toApache bool) bool {
 		return true
 	}
 	a.denied.Add(1)
-	a.audit.write("denied a request to the controller, which might ignore the denials of the user's groups; upgrade all nodes and run `ottla cluster upgrade`",
-		"principal", s.Principal.String(), "host", s.Host)
+	a.LogRefusal(ctx, "denied a request to the controller, which might ignore the denials of the user's groups",
+		"upgrade all nodes and run `ottla cluster upgrade`")
 	return false
 }

@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"fmt"
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
@@ -79,4 +80,11 @@ var (
 func (a *Authorizer) IsNode(who *auth.Session) bool {
 	ctx := auth.Quietly(auth.With(context.Background(), who))
 	return !a.Enabled() || a.Loading() || a.AllowsCluster(ctx, auth.ClusterAction)
+}
+
+// LogRefusal logs that the session in ctx was denied what Apache Kafka would allow. The line counts
+// towards the limit of those for denials.
+func (a *Authorizer) LogRefusal(ctx context.Context, message, remedy string) {
+	s := auth.From(ctx)
+	a.audit.write(message, "principal", s.Principal.String(), "host", s.Host, "clientId", fmt.Sprintf("%.*s", auditName, s.ClientID), "remedy", remedy)
 }
