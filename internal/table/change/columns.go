@@ -43,6 +43,8 @@ type Column struct {
 	// Former is the name that the column had up to Renamed.
 	Former  string `json:"w,omitempty"`
 	Renamed Moment `json:"r,omitzero"`
+	// Successor says that the rename gave it the name of a dropped column.
+	Successor bool `json:"z,omitempty"`
 	// Replaced is a moment after an earlier column of this name was dropped.
 	Replaced Moment `json:"e,omitzero"`
 }
@@ -110,6 +112,7 @@ func (e *event) compareColumns() (same bool) {
 	e.useFormerNames(&c)
 	hadRows := hasRows(before)
 	if hadRows && !l.keyOnly {
+		e.findReplacements(&c)
 		e.findRenames(&c)
 	}
 	for i, seen := range c.columns {
@@ -143,6 +146,9 @@ func (e *event) late() bool {
 func (e *event) useFormerNames(c *conformation) {
 	for _, known := range e.State.Columns {
 		from, to := indexOf(c.columns, known.Former), indexOf(c.columns, known.Name)
+		if known.Successor && from < 0 && to >= 0 && known.since().after(e.at) {
+			c.drop(to) // The row is older than this column, and has the one that it replaced.
+		}
 		if known.Former == "" || from < 0 || e.at.after(known.Renamed) {
 			continue
 		}
@@ -183,6 +189,53 @@ func (e *event) findRenames(c *conformation) {
 			}
 		}
 	}
+}
+
+// findReplacements looks for a column that has been given the name of a dropped one. That name has
+// then left its own place for the other's. The old row must confirm it, as for any last column.
+func (e *event) findReplacements(c *conformation) {
+	if e.origin != fromLog { // Canal has the statement, and a snapshot has the values.
+		return
+	}
+	for i, seen := range c.columns {
+		taken := indexOf(e.State.Columns, seen.Name)
+		if taken < 0 || !e.hasLeft(e.State.Columns[taken], c.columns[:i]) {
+			continue
+		}
+		place := i + 1
+		if e.State.Columns[taken].live() {
+			place++ // The newest rows still had both.
+		}
+		at := slices.IndexFunc(e.State.Columns, func(known Column) bool {
+			return known.live() && known.Ordinal == place && indexOf(c.columns, known.Name) < 0
+		})
+		if at < 0 {
+			continue
+		}
+		next := e.State.Columns[at]
+		old, ok := e.field(next.ID)
+		if ok && old.Type.String() == c.fields[i].Type.String() && !e.late() && e.confirms(i, seen.Default) {
+			next.Successor = true
+			e.setColumn(at, next)
+			e.renameColumn(at, seen.Name, c.fields[i].Name)
+		} else {
+			e.alter(maybeRenamed, next.Name, seen.Name)
+		}
+	}
+}
+
+// hasLeft reports whether a column outside the key was dropped before the event, or now follows a
+// column that it used to precede.
+func (e *event) hasLeft(known Column, preceding []Column) bool {
+	if known.ID == 0 || known.Ordinal == 0 || slices.Contains(e.State.Key, known.ID) {
+		return false
+	}
+	if !known.live() {
+		return e.at.after(known.dropped())
+	}
+	return e.at.after(known.Renamed) && slices.ContainsFunc(e.State.Columns, func(other Column) bool {
+		return other.live() && other.Ordinal > known.Ordinal && indexOf(preceding, other.Name) >= 0
+	})
 }
 
 // confirms reports whether the event's old row will be compared, and has a value in a field that a

@@ -169,3 +169,44 @@ func TestColumnIsAddedAgainAtOnce(t *testing.T) {
 	h.alters(4, "", again, "added again")
 	h.alters(4, "", again, "") // repeated
 }
+
+// The column w is added, filled in some rows, and takes the name of v. Row 3 is read late.
+func TestReplacedColumn(t *testing.T) {
+	v, x, w := field("v", intType), field("x", textType), field("w", intType)
+	begin := func(t *testing.T) (d *database, late message) {
+		d = newDatabase(t, Options{Partitions: 2}, v+x)
+		d.send("c", 1, "", `"v":1`)
+		late, d.fields = d.message("c", 3, "", `"v":3`), v+x+w
+		d.send("u", 1, `"v":1`, `"v":1,"w":10`)
+		d.send("c", 2, "", `"v":2,"w":20`)
+		return d, late
+	}
+	for _, between := range []bool{false, true} {
+		t.Run(fmt.Sprint("a row between the statements: ", between), func(t *testing.T) {
+			d, late := begin(t)
+			repeated := d.send("u", 1, `"v":1,"w":10`, `"v":5,"w":10`)
+			if between {
+				d.fields = x + w
+				d.send("u", 1, `"w":10`, `"w":10`)
+			}
+			d.fields = x + v
+			update := d.send("u", 1, `"v":10`, `"v":11`)
+			d.deliver(1, late)
+			d.deliver(0, repeated, update)
+			d.expect("{id: 1, x: null, v: 11}", "{id: 2, x: null, v: 20}", "{id: 3, x: null, v: null}")
+		})
+	}
+	t.Run("refuted", func(t *testing.T) { // v was moved, and w dropped.
+		d, _ := begin(t)
+		d.commit()
+		d.fields = x + v
+		d.send("u", 1, `"v":1`, `"v":2`)
+		d.differs(`"v"`)
+	})
+	t.Run("unconfirmed", func(t *testing.T) {
+		d, _ := begin(t)
+		d.fields, d.ms = x+v, d.ms+1
+		m := d.message("c", 4, "", `"v":40`)
+		d.refuses(m.key, m.value, "renamed")
+	})
+}
