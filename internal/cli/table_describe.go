@@ -68,7 +68,8 @@ func (a *app) tableDescribe() *cobra.Command {
 					fmt.Fprintln(w, t.LagCause)
 				}
 				for _, warning := range t.Missing {
-					fmt.Fprintf(w, "\nwarning: %s\n", quote.Text(warning))
+					fmt.Fprintln(w)
+					fmt.Fprintf(w, "warning: %s\n", quote.Text(warning))
 				}
 				if t.Advice != "" {
 					fmt.Fprintln(w)

@@ -43,7 +43,10 @@ func (*TableEngine) Run(ctx context.Context) { <-ctx.Done() }
 
 // Status implements [table.Engine]. Each table has 7 rows, and lags by 3 records and 2 seconds.
 func (*TableEngine) Status(string) (table.Status, bool) {
-	return table.Status{Rows: 7, Files: 1, Bytes: 100, CommitMs: -1, LagRecords: 3, LagMs: 2000, StoredBytes: 900, Undecoded: 2, Columns: tableColumns}, true
+	return table.Status{
+		Rows: 7, Files: 1, Bytes: 100, CommitMs: -1, LagRecords: 3, LagMs: 2000, StoredBytes: 900, Undecoded: 2, Columns: tableColumns,
+		Warnings: []string{"Updates lack their old rows."},
+	}, true
 }
 
 // Preview implements [table.Engine]. Each topic has the same.
