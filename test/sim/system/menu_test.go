@@ -140,7 +140,7 @@ var menu = []operation{
 	{"mirror-commit-beside", mirrorOp, 0, "topic for", nil, commitBesideMirror},
 	{"mirror-expect-groups", mirrorOp, 0, "topic", nil, expectGroups},
 
-	{"table", tableOp, 1, "topic mode for every expect", drawTable, runTable},
+	{"table", tableOp, 1, "topic mode for every values retention history expect", drawTable, runTable},
 	{"table-pause", tableOp, 1, "topic mode for", drawTablePause, pauseTable},
 	{"table-rebuild", tableOp, 1, "topic", drawTopic, rebuildTable},
 	{"catalog", tableOp, 1, "node is for", drawCatalogFault, breakCatalog},

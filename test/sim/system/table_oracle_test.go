@@ -14,7 +14,8 @@ import (
 //
 //   - compaction may have removed it by the commit that passed its offset;
 //   - or it may have been deleted by then, and that commit came first or after an accepted gap;
-//   - or it may have been deleted since, and the table was rebuilt.
+//   - or it may have been deleted since, and the table was rebuilt;
+//   - or its timestamp is older than the table's retention.
 
 // A tableHistory is what a tableOperator has seen. The oracle reads it with the history locked.
 type tableHistory struct {
@@ -118,7 +119,8 @@ func (t *tableHistory) owes(r *tableReading, e *entry) bool {
 	}
 	commit, accepted := t.passing(r, e)
 	skipped := accepted && e.mayBeDeleted(commit.at) || t.rebuilt() && (e.mayBeDeleted(r.at) || e.mayBeBeyondRepair(r.at))
-	return !skipped && !e.mayBeBeyondRepair(commit.at)
+	expired := t.spec.RetentionMs != 0 && r.at.Sub(e.timestamp).Milliseconds() > t.spec.RetentionMs
+	return !skipped && !expired && !e.mayBeBeyondRepair(commit.at)
 }
 
 // checkRowsCommitted finds rows of transactions that their producer or a leader calls aborted.

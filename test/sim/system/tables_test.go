@@ -25,7 +25,7 @@ func (d *draw) drawTables() {
 	for _, d.topic = range d.topics {
 		for _, mode := range pick(d, []string{"append"}, []string{"last-value"}, []string{"append", "last-value"}) {
 			at := pick(d, 0, d.between(0, d.length/2))
-			d.addStep(at, "table", drawTable(d)+" mode="+mode)
+			d.addStep(at, "table", drawTable(d)+" mode="+mode+drawTableSettings(d, mode))
 			d.addStep(d.between(at, d.length), "table-pause", when(d.chance(40), drawTablePause(d)+" mode="+mode))
 			if mode != "append" {
 				d.addStep(d.between(at, d.length), "table-rebuild", when(d.chance(30), drawTopic(d)))
@@ -41,6 +41,16 @@ func drawTable(d *draw) string {
 	return fmt.Sprintf("%s for=%v every=%s", drawTopic(d), d.length, pick(d, "1s", "3s", "3s", "9s"))
 }
 
+// drawTableSettings returns further arguments. No value is a JSON object, so with values=json each
+// row has its bytes and an error.
+func drawTableSettings(d *draw, mode string) string {
+	settings := pick(d, "", " history=1m")
+	if mode == "append" {
+		settings += pick(d, "", " values=json") + pick(d, "", " retention=24h")
+	}
+	return settings
+}
+
 func drawTablePause(d *draw) string { return fmt.Sprintf("%s for=%v", drawTopic(d), d.span()) }
 
 // tableSpec returns the table that a step names by "topic" and "mode". The default mode is append.
@@ -48,7 +58,8 @@ func tableSpec(s step) protocol.TableSpec {
 	topic, mode := s.text("topic"), cmp.Or(s.text("mode"), "append")
 	return protocol.TableSpec{
 		Name: protocol.TableName(topic + "_" + mode), Topic: topic, Mode: protocol.TableMode(mode),
-		IntervalMs: s.duration("every").Milliseconds(), Upkeep: true,
+		IntervalMs: s.duration("every").Milliseconds(), Upkeep: true, Values: protocol.TableValues(s.text("values")),
+		RetentionMs: s.duration("retention").Milliseconds(), HistoryMs: s.duration("history").Milliseconds(),
 	}
 }
 
