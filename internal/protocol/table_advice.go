@@ -49,10 +49,12 @@ func (t *Table) pauseAdvice() string {
 	case TableForeign:
 		return "Delete the table, and create one with another --name."
 	}
+	// Some changes, such as a later format version, cannot be undone and also stop a rebuild.
+	const replace = "delete the table, and create one with another --name."
 	if t.Spec.Mode == TableAppend {
-		return "Remove the cause, and run " + resume + "."
+		return "Remove the cause, and run " + resume + ". If it cannot be removed, " + replace
 	}
-	return "Remove the cause, and run " + resume + ". Otherwise: " + t.equalAdvice()
+	return "Remove the cause, and run " + resume + ". Otherwise: " + t.equalAdvice() + " If the rebuild pauses too, " + replace
 }
 
 // badRecordAdvice differs from equalAdvice if a new table would meet the record again.

@@ -44,6 +44,7 @@ type cluster struct {
 	log            fakeLog
 	memory         int64
 	noRegistry     bool
+	external       *restCatalog // nil for one without tables
 	diskBytes      atomic.Int64 // that tables may take; 0 if the store is no disk
 	fault          atomic.Pointer[fault]
 
@@ -202,8 +203,11 @@ func (c *cluster) Get(ctx context.Context, name string, off, n int64) (io.ReadCl
 	return c.Store.Get(ctx, name, off, n)
 }
 
-// RoundTrip is an external catalog without tables.
-func (*cluster) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip is the external catalog.
+func (c *cluster) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.external != nil {
+		return c.external.RoundTrip(r)
+	}
 	w := httptest.NewRecorder()
 	catalog.NewHandler(func(*http.Request) ([]catalog.Entry, error) { return nil, nil }, nil).ServeHTTP(w, r)
 	return w.Result(), nil
@@ -257,6 +261,9 @@ func (c *cluster) dir() datafile.Dir {
 }
 
 func (c *cluster) metadata() *format.Metadata {
+	if c.external != nil {
+		return c.external.load()
+	}
 	return must(catalog.Builtin{Dir: c.dir(), Pointer: knownPointer{location: c.definition("t").Pointer}}.Load(c.t.Context()))
 }
 
