@@ -37,6 +37,7 @@ func startTiered(t *testing.T, dir string, brokers int) *tieredCluster {
 			"node.id": strconv.Itoa(i + 1), "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:0",
 			"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@" + c.controller,
 			"default.replication.factor": "1", "min.insync.replicas": "1",
+			"offsets.topic.replication.factor": strconv.Itoa(brokers), // tests stop brokers
 			"remote.log.storage.system.enable": "true", "ottla.remote.url": "file://" + dir,
 			"remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100",
 			"rlmm.config.remote.log.metadata.topic.replication.factor": "1",
