@@ -42,6 +42,7 @@ type Log interface {
 // Bounds are the log start offset and the last stable offset of a partition.
 type Bounds struct {
 	Start, End int64
+	Epoch      int32 // of the leader that has given them
 	Err        error // why they are not known
 }
 

@@ -50,7 +50,7 @@ func (l topicLog) boundsAt(ctx context.Context, leader int32, topic *metadata.To
 	bounds := make([]table.Bounds, len(partitions))
 	for i, id := range partitions {
 		start, end := starts[id], ends[id]
-		bounds[i] = table.Bounds{Start: start.Offset, End: end.Offset}
+		bounds[i] = table.Bounds{Start: start.Offset, End: end.Offset, Epoch: topic.Partition(id).LeaderEpoch}
 		if err := cmp.Or(startErr, endErr, kerr.ErrorForCode(start.ErrorCode), kerr.ErrorForCode(end.ErrorCode)); err != nil {
 			bounds[i] = table.Bounds{Err: fmt.Errorf("list the offsets of %s-%d: %w", topic.Name, id, err)}
 		}

@@ -183,6 +183,12 @@ func TestPauses(t *testing.T) {
 			c.produce(0, "c=x", "d=x")
 		}, "a b", "a b c d"},
 		{protocol.TableDiverged, protocol.TableAppend, func(c *cluster) { c.log.edit(0, func(p *fakePartition) { p.truncate(1) }) }, "a b", "a b"},
+		{protocol.TableDiverged, protocol.TableAppend, func(c *cluster) { // It grows back to the table's offset.
+			c.log.edit(0, func(p *fakePartition) {
+				p.truncate(1)
+				p.write(record.BatchOptions{}, record.Record{Key: []byte("c")})
+			})
+		}, "a b", "a b c"},
 		{protocol.TableMissedTombstones, protocol.TableLastValue, func(c *cluster) {
 			c.log.edit(0, func(p *fakePartition) { p.end, p.purged = 3, 3 })
 			c.produce(0, "c=x")

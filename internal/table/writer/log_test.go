@@ -75,7 +75,7 @@ func (l *fakeLog) Bounds(context.Context, *table.Definition) (all []table.Bounds
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range l.partitions {
-		b := table.Bounds{Start: p.start, End: p.end}
+		b := table.Bounds{Start: p.start, End: p.end, Epoch: p.epoch}
 		if p.down {
 			b = table.Bounds{Err: errNoLeader}
 		}

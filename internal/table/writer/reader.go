@@ -116,8 +116,14 @@ func (r *reader) enqueue(ctx context.Context, p int32, b table.Bounds) error {
 		return partitionError{b.Err}
 	}
 	// Beyond the end, a fetch tells stale bounds from a truncated log.
-	if r.machine.Position(p).Offset != b.End {
+	switch at := r.machine.Position(p); {
+	case at.Offset != b.End:
 		r.queue = append(r.queue, &cursor{partition: p, end: b.End, timestamp: math.MinInt64, fetchBytes: minFetchBytes})
+	case 0 <= at.Epoch && at.Epoch < b.Epoch: // A later leader may have other records up to the same end.
+		if _, err := r.fetch(ctx, p, 1); err != nil || r.machine.Position(p) == at {
+			return err
+		}
+		return r.enqueue(ctx, p, b) // A remedy has moved the position back.
 	}
 	return nil
 }

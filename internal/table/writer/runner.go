@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"ottla/internal/base/duty"
@@ -45,12 +46,13 @@ func (j *job) period() time.Duration { return j.table.Spec.Interval() * 2 / 3 }
 // A runner decides when a table has its turns.
 type runner struct {
 	*job
-	backoff    time.Duration // 0 unless the last step has failed
-	behind     bool          // the last turn ended at a limit
-	advanced   bool          // the last turn has committed
-	rotation   int32         // the partition that the next turn reads first
-	lastUpkeep time.Time     // zero before the first
-	turns      int           // since lastUpkeep
+	backoff    time.Duration  // 0 unless the last step has failed
+	behind     bool           // the last turn ended at a limit
+	advanced   bool           // the last turn has committed
+	rotation   int32          // the partition that the next turn reads first
+	checked    []table.Bounds // those of the last turn without an error
+	lastUpkeep time.Time      // zero before the first
+	turns      int            // since lastUpkeep
 
 	siblings    func() []*job // of all tables of the broker, this one included
 	lastReclaim time.Time
@@ -84,7 +86,8 @@ func (r *runner) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.status.atEnd() && !r.table.IsRebuilding() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod && !r.mustReclaim() {
+	sameLeaders := slices.EqualFunc(bounds, r.checked, func(a, b table.Bounds) bool { return a.Epoch == b.Epoch })
+	if r.status.atEnd() && sameLeaders && !r.table.IsRebuilding() && r.backoff == 0 && time.Since(r.lastUpkeep) < upkeepPeriod && !r.mustReclaim() {
 		return nil
 	}
 	return r.budget.inSlot(ctx, r.keyed(), func() error {
@@ -123,6 +126,9 @@ func (r *runner) takeTurn(ctx context.Context, bounds []table.Bounds, at time.Ti
 	t := turn{target: newTarget(r.job), boundsAt: at, rotation: r.rotation}
 	defer t.survey(ctx)
 	err := t.run(ctx, bounds)
+	if err == nil {
+		r.checked = bounds
+	}
 	r.behind, r.rotation, r.advanced = t.behind, t.rotation, t.committed
 	if r.turns++; !t.sound || time.Since(r.lastUpkeep) < upkeepPeriod && (r.turns < upkeepTurns || r.behind) {
 		return err
