@@ -86,5 +86,6 @@ func (t *Table) resendAdvice() string {
 	if t.Spec.Mode == TableCanal {
 		return "Canal takes no snapshots: change each row with an UPDATE, and when Canal has sent these, run " + finish + ". Rows that you leave out stay missing."
 	}
-	return "Then have Debezium take a snapshot of the source table. The end of a blocking one ends the rebuild; after an incremental one, run " + finish + "."
+	return "Then have Debezium take a snapshot of the source table. The end of a blocking one ends the rebuild; after an incremental one, run " + finish + ". " +
+		"If the topic has several source tables, take incremental snapshots of all."
 }

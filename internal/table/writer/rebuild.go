@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 
-	"ottla/internal/table"
 	"ottla/internal/table/change"
 	"ottla/internal/table/format"
 	"ottla/internal/table/state"
@@ -39,9 +38,16 @@ func (t *target) openStage() (err error) {
 
 // hasAllRows reports whether the topic had all rows of a rebuild before the turn that continues
 // changes. Only bounds that were requested after that include them.
-func hasAllRows(t *table.Definition, changes []byte) bool {
-	var s change.State
-	return t.IsRebuilding() && (t.Rebuild.Confirmed || json.Unmarshal(changes, &s) == nil && s.Snapshot.Ended())
+//
+// The end of a snapshot says nothing of a topic's other source tables. The old rows know of these
+// before the new ones do.
+func (t *target) hasAllRows(changes []byte) bool {
+	if !t.table.IsRebuilding() || t.table.Rebuild.Confirmed {
+		return t.table.IsRebuilding()
+	}
+	var old, s change.State
+	_ = json.Unmarshal(state.Changes(t.stored().Committed), &old) // A rebuild also repairs that.
+	return json.Unmarshal(changes, &s) == nil && s.Snapshot.Ended() && !s.Merged && !old.Merged
 }
 
 // afterStaging ends a turn of a rebuild, whose reading has ended with err.
@@ -50,7 +56,7 @@ func (t *turn) afterStaging(ctx context.Context, err error) error {
 	if stored.Rebuilt(t.table.Definition) {
 		return errors.Join(err, endRebuild(ctx, t.job))
 	}
-	t.behind = t.behind || err == nil && hasAllRows(t.table.Definition, state.Changes(stored.Staged))
+	t.behind = t.behind || err == nil && t.hasAllRows(state.Changes(stored.Staged))
 	return err
 }
 

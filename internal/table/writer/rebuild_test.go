@@ -3,6 +3,7 @@ package writer
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -193,5 +194,30 @@ func TestRollbackPastMigration(t *testing.T) {
 		c.expectPause(protocol.TableRolledBack)
 		c.accept()
 		c.expect("id:v", want...)
+	})
+}
+
+func TestRebuildOfSeveralSourcesNeedsConfirmation(t *testing.T) {
+	inCluster(t, protocol.TableDebezium, 1, func(c *cluster) {
+		snapshot := func(source string, id int, v string) {
+			named := strings.NewReplacer(`"field":"snapshot"}`, `"field":"snapshot"},{"type":"string","field":"table"}`, `"snapshot":`, `"table":"`+source+`","snapshot":`)
+			at := time.Now().UnixMilli()
+			c.produce(0, named.Replace(envelope("r", "first", at, id, "", v)), named.Replace(envelope("r", "last", at, id+1, "", v)))
+			c.wait()
+			c.wait()
+		}
+		c.start()
+		snapshot("east", 1, "a")
+		snapshot("west", 3, "a")
+		c.rebuild()
+		if advice := c.definition("t").Advice(); !strings.Contains(advice, "several source tables") {
+			t.Errorf("the advice is %q", advice)
+		}
+		snapshot("east", 1, "b")
+		c.expectRows("id:v", "1:a", "2:a", "3:a", "4:a")
+		snapshot("west", 3, "b")
+		c.expectRows("id:v", "1:a", "2:a", "3:a", "4:a")
+		c.alter(func(t *table.Definition) { t.Rebuild.Confirmed = true })
+		c.expect("id:v", "1:b", "2:b", "3:b", "4:b")
 	})
 }

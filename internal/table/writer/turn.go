@@ -91,7 +91,7 @@ func (t *turn) write(ctx context.Context, bounds []table.Bounds) error {
 	t.behind = t.behind || r.parked && stopped == nil
 	if stopped == nil && r.skipped == nil && !t.behind {
 		sink.drained()
-		if t.publishes = hasAllRows(t.table.Definition, machine.Changes()); t.publishes {
+		if t.publishes = t.hasAllRows(machine.Changes()); t.publishes {
 			machine.Publish()
 		}
 	}
