@@ -6,12 +6,13 @@
 //	result, err := b.Apply(ctx, dir, files, fileOptions)
 //	// Commit the result and the offsets as one snapshot.
 //
-// Changes apply in the order in which the connector sent them, repeated ones included. Three things
+// Changes apply in the order in which the connector sent them, repeated ones included. Four things
 // keep the result equal to the source, or else give an error:
 //
 //   - columns.go and migration.go follow the source's columns, and rewrite older rows;
 //   - order.go orders the changes of a key, and a truncation, across partitions;
-//   - check.go compares the old row of a change with the table's.
+//   - check.go compares the old row of a change with the table's;
+//   - repeat.go drops the repeated changes that a rebuild has superseded.
 //
 // docs/reference/table-changes.md has the rules as users see them.
 package change
@@ -87,6 +88,9 @@ type State struct {
 	Marks    map[int32]Mark `json:"marks,omitempty"` // by partition
 	Order    Order          `json:"order,omitzero"`
 	Snapshot Snapshot       `json:"snapshot,omitzero"`
+	// Skipped is the moment of the newest statement that a user has accepted.
+	Skipped    Moment     `json:"skipped,omitzero"`
+	Superseded Superseded `json:"superseded,omitzero"`
 }
 
 // NewSchema returns the schema of a new current-state table, and its highest field id.
@@ -120,9 +124,9 @@ type plan struct {
 	*rows.Projection
 	schema   typed.Type
 	lastID   int
-	key      []int // field ids
-	compared []int // the positions of the source's columns in schema
-	temporal []int // and of those beside the key that have dates or timestamps
+	key      []int      // field ids
+	compared []int      // the positions of the source's columns in schema
+	times    rows.Times // in schema, beside the key, which must stay distinct
 }
 
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
@@ -171,15 +175,28 @@ func refusal(r *rows.Record, err error) error {
 func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	e := &b.event
 	e.reset(r, b.table, b.options)
-	if err := b.format.decode(ctx, r, e); err != nil {
+	err := b.format.decode(ctx, r, e)
+	previous := b.marks[r.Partition]
+	if e.superseded(previous) { // Then it does not matter whether it could be applied.
+		previous.SupersededTo = r.Offset + 1
+		b.marks[r.Partition] = previous
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	mark := b.mark(e)
+	if accepted && len(e.changes) == 0 {
+		e.State.Skipped = later(e.State.Skipped, e.at)
+	}
+	if e.awaitsSnapshot() {
+		accepted, e.trust = true, distrusted
+	}
 	settled := e.layout == b.settled && e.at.after(e.State.Altered)
 	if !settled && len(e.changes) > 0 && e.layout.columns != nil {
 		settled = e.compareColumns()
 	}
-	if e.altered != nil && !accepted && !e.State.Empty {
+	if e.altered != nil && !accepted && !e.State.Empty && !e.repeatsSkipped() {
 		return e.altered
 	}
 	if e.migrates && (b.set != nil || b.ledger.cleared || !b.migration.admits(e.steps)) {
@@ -220,7 +237,8 @@ func (b *Batch) project(e *event) (*plan, error) {
 			if err != nil {
 				return nil, err
 			}
-			*row = clampColumns(p, projected)
+			*row = projected
+			p.times.Clamp(row.Items)
 		}
 		if e.arena.Size() > maxEventBytes {
 			return nil, errLargeEvent
@@ -263,8 +281,12 @@ func (b *Batch) adopt(e *event, p *plan) {
 
 func (b *Batch) collect(e *event, p *plan) {
 	b.load.add(e)
-	switch starts := b.table.State.Snapshot.add(e); {
-	case e.truncates:
+	starts := b.table.State.Snapshot.add(e)
+	if b.options.Rebuilding {
+		b.table.State.Superseded.add(e, starts)
+	}
+	switch {
+	case e.truncates && e.altered == nil:
 		b.ledger.clear(b.set, Clearing{Stamp: e.stamp()})
 		b.table.State.Empty = b.options.Partitions == 1
 	case starts && b.options.Rebuilding:
@@ -308,20 +330,19 @@ func newPlan(t Table, l *layout) (_ *plan, err error) {
 		return nil, err
 	}
 	for i, f := range l.fields {
-		at := p.Column(len(recordFields) + i)
 		if !isPosition(f) {
-			p.compared = append(p.compared, at)
-		}
-		if hasTime(f.Type) && !slices.Contains(l.key, i) {
-			p.temporal = append(p.temporal, at)
+			p.compared = append(p.compared, p.Column(len(recordFields)+i))
 		}
 	}
+	var keyColumns []int
 	for _, i := range l.key {
 		if f := l.fields[i]; f.Type.Kind.Nested() {
 			return nil, fmt.Errorf("the key's column %.100q is a %s, but must have a primitive type", f.Name, f.Type.Kind)
 		}
-		p.key = append(p.key, p.schema.Fields[p.Column(len(recordFields)+i)].ID)
+		at := p.Column(len(recordFields) + i)
+		p.key, keyColumns = append(p.key, p.schema.Fields[at].ID), append(keyColumns, at)
 	}
+	p.times = rows.TimesOf(p.schema, keyColumns...)
 	if old := t.State.Key; len(old) > 0 && !slices.Equal(slices.Sorted(slices.Values(old)), slices.Sorted(slices.Values(p.key))) {
 		return nil, fmt.Errorf("the primary key changed from %.200q to %.200q", describe(t.Schema, old), describe(p.schema, p.key))
 	}

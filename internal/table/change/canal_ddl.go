@@ -38,14 +38,14 @@ func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 		e.State.Empty = false
 	case ours && kind == "ALTER" && partitionDDL.Match(sql):
 		if len(e.State.Key) > 0 {
-			return errPartly
+			e.refuse(errPartly)
 		}
 	case kind == "ERASE" && (ours || named), ours && replacesTable(tokens), dropsDatabase(tokens, e.State.Source), ours && kind == "TRUNCATE":
 		switch {
 		case len(e.State.Key) == 0: // Scripts begin with DROP TABLE IF EXISTS. Another partition may still have older rows.
 			e.State.ClearedMs = max(e.State.ClearedMs, e.ms)
 		case e.options.Partitions > 1:
-			return errCleared
+			e.refuse(errCleared)
 		default:
 			e.truncates = true
 		}

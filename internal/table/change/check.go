@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/datafile"
+	"ottla/internal/table/rows"
 )
 
 // A database can change rows without sending them, as by ALTER TABLE. The old row in their next
@@ -26,6 +27,8 @@ type Mark struct {
 	// No change is compared up to QuietMs in the source, or below QuietOffset.
 	QuietMs     int64 `json:"q,omitempty"`
 	QuietOffset int64 `json:"o,omitempty"`
+	// SupersededTo is the offset after the last change that a rebuild had superseded.
+	SupersededTo int64 `json:"x,omitempty"`
 }
 
 // snapshotSlackMs allows for a log with whole seconds, and for clocks that differ a little.
@@ -150,7 +153,7 @@ func equal(t typed.Type, a, b typed.Value) bool {
 		x, y := a.Float(), b.Float()
 		return x == y || math.IsNaN(x) && math.IsNaN(y) || math.Abs(x-y) <= digits*min(math.Abs(x), math.Abs(y))
 	case typed.Date, typed.Timestamp, typed.TimestampTZ:
-		return clampTime(t.Kind, a.Int) == clampTime(t.Kind, b.Int)
+		return rows.ClampTime(t.Kind, a.Int) == rows.ClampTime(t.Kind, b.Int)
 	case typed.String:
 		return bytes.Equal(a.Bytes, b.Bytes) || sameJSON(a.Bytes, b.Bytes)
 	case typed.Struct:

@@ -262,7 +262,7 @@ func (e *event) withNewColumn(at int, c *conformation, i int, hadRows bool) {
 	// A column that is NOT NULL has got a zero from MySQL itself, or from a default that was
 	// dropped at once. A function hardly gives that, so one old row shows it.
 	old := item(e.changes[0].before, len(recordFields)+i)
-	if hadRows && next.Filled && !next.Default.Valid && e.trust == trusted && old.Valid && isZero(old) && !hasTime(c.fields[i].Type) {
+	if hadRows && next.Filled && !next.Default.Valid && e.trust == trusted && old.Valid && isZero(old) && !rows.HasTime(c.fields[i].Type) {
 		next.Default = constantOf(old)
 	}
 	switch {

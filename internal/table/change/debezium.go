@@ -48,6 +48,7 @@ func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
 		return nil
 	}
 	readSource(member(envelope, "source"), string(op) == "r", e)
+	e.madeMs = member(envelope, "ts_ms").Value.Int
 	switch string(op) {
 	case "c", "r", "u":
 		if !isStruct(member(envelope, "after")) {
@@ -59,7 +60,7 @@ func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
 		return f.change(ctx, r, opDelete, envelope, e)
 	case "t":
 		if e.truncates = true; e.State.Merged {
-			return errMerged
+			e.refuse(errMerged)
 		}
 		return nil
 	case "":
@@ -115,6 +116,9 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, env
 	if row.Type != nil && e.hasOldRow(kind, before, row.Type) {
 		old := e.addBefore()
 		copy(old, before.Value.Items)
+		for _, i := range f.decoder.Absent() { // like any value that the connector leaves out
+			old[i] = typed.StringValue(placeholder, &e.arena)
+		}
 		e.setKey(old, key)
 	}
 	return nil

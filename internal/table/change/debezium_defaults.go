@@ -19,7 +19,7 @@ const zeroUUID = "00000000-0000-0000-0000-000000000000"
 // are the commonest constants, so they are taken as such, until an old row says otherwise.
 func declaredColumn(f typed.Field, d rows.Declaration) Column {
 	c := Column{Name: columnName(f.Name), Filled: !d.Optional || d.HasDefault, Default: constantOf(d.Default)}
-	isTime := hasTime(f.Type) || d.Logical == "io.debezium.time.Time" || d.Logical == "io.debezium.time.MicroTime"
+	isTime := rows.HasTime(f.Type) || d.Logical == "io.debezium.time.Time" || d.Logical == "io.debezium.time.MicroTime"
 	if isTime && d.Default.Int == 0 || string(d.Default.Bytes) == zeroUUID {
 		c.Default = Constant{}
 	}

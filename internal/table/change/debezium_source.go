@@ -21,7 +21,7 @@ func readSource(source rows.Datum, isRead bool, e *event) {
 	if file := text("file"); len(file) > 0 {
 		const fileBits = 40 // A transaction stays in one file, whatever its size.
 		if index, err := strconv.ParseInt(string(file[bytes.LastIndexByte(file, '.')+1:]), 10, 64-fileBits); err == nil {
-			e.at.Position = index<<fileBits + number("pos")
+			e.at.Position, e.serial = index<<fileBits+number("pos"), true
 		}
 	}
 	if isRead {

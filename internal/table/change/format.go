@@ -84,6 +84,8 @@ type event struct {
 	ms        int64  // the time of the changes, as rows have it
 	at        Moment // in the source
 	row       int64  // orders the changes of one at.Position
+	serial    bool   // positions have the order of commits, as in a binary log
+	madeMs    int64  // when the connector made the record, or 0
 	origin    origin
 	snapshot  snapshotMarker
 	truncates bool

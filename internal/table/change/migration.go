@@ -58,7 +58,7 @@ func conversion(from, to typed.Type) (_ converter, certain bool) {
 		}, to.Kind == typed.Decimal
 	case from.Kind == typed.Date && timestamp(to):
 		return func(v typed.Value, _ *typed.Arena) (typed.Value, bool) {
-			return typed.IntValue(clampTime(typed.Date, v.Int) * dayMicros), true
+			return typed.IntValue(rows.ClampTime(typed.Date, v.Int) * rows.DayMicros), true
 		}, to.Kind == typed.Timestamp
 	case timestamp(from) && timestamp(to):
 		return same, false

@@ -65,7 +65,7 @@ func (s Stamp) compare(other Stamp) int {
 
 func (e *event) stamp() Stamp {
 	s := Stamp{Moment{Ms: e.ms}, e.partition, e.offset}
-	if e.ms < 0 || e.ms > lastMicros/1000 {
+	if e.ms < 0 || e.ms > rows.LastMicros/1000 {
 		s.Ms = -1
 	}
 	if e.origin != fromSnapshot { // It lacks open transactions, whose positions are lower.

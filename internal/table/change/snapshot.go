@@ -25,13 +25,15 @@ type Snapshot struct {
 	// whose last row was.
 	FirstMs int64 `json:"firstMs,omitempty"`
 	LastMs  int64 `json:"lastMs,omitempty"`
+	// StartedMs is that of the newest one that has started, as add reports it.
+	StartedMs int64 `json:"startedMs,omitempty"`
 }
 
 // Ended reports whether a snapshot was sent from its first row to its last. Some of its rows may
 // still be unread in other partitions.
 func (s Snapshot) Ended() bool { return s.FirstMs != 0 && s.LastMs >= s.FirstMs }
 
-// add reports whether an event begins a snapshot, while none has ended.
+// add reports whether an event begins a snapshot, while no earlier one has ended.
 func (s *Snapshot) add(e *event) (starts bool) {
 	switch {
 	case e.snapshot == noMarker:
@@ -43,7 +45,11 @@ func (s *Snapshot) add(e *event) (starts bool) {
 	}
 	switch e.snapshot {
 	case firstRow:
-		starts = !s.Ended() && !e.State.Merged
+		// Another partition may have had its last row, which then seemed to end an interrupted one.
+		late := s.StartedMs < e.at.Ms && e.at.Ms <= s.LastMs
+		if starts = (!s.Ended() || late) && !e.State.Merged; starts {
+			s.StartedMs = max(s.StartedMs, e.at.Ms)
+		}
 		if s.FirstMs == 0 || e.at.Ms < s.FirstMs {
 			s.FirstMs = e.at.Ms
 		}
@@ -59,7 +65,7 @@ func (s *Snapshot) add(e *event) (starts bool) {
 type load struct {
 	began, mixed bool
 	snapshotMs   int64
-	fromMs       int64 // the earliest timestamp of the Batch's records
+	fromMs       int64 // the earliest timestamp that one of the Batch's records can have had
 }
 
 func (l *load) add(e *event) {
@@ -67,11 +73,14 @@ func (l *load) add(e *event) {
 		*l = load{began: true, snapshotMs: e.at.Ms, fromMs: e.ms}
 	}
 	l.mixed = l.mixed || e.snapshot == noMarker || e.at.Ms != l.snapshotMs || e.State.Merged
-	l.fromMs = min(l.fromMs, e.ms)
+	if l.fromMs = min(l.fromMs, e.ms); e.madeMs > 0 {
+		l.fromMs = min(l.fromMs, e.madeMs-snapshotSlackMs)
+	}
 }
 
-// spares reports whether a file has none of the Batch's keys. A record that a producer has retried
-// has the timestamp of the original, so that file is not spared.
+// spares reports whether a file has none of the Batch's keys. A producer may have retried a record.
+// The original has its timestamp, or with LogAppendTime one after the record was made, so that file
+// is not spared.
 func (l *load) spares(times span, s Snapshot) bool {
 	return l.began && !l.mixed && l.snapshotMs == s.Ms && times.known && s.SentMs < times.fromMs && times.toMs < l.fromMs
 }

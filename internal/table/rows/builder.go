@@ -53,7 +53,7 @@ var headerType = typed.Type{Kind: typed.Struct, Fields: []typed.Field{
 
 const (
 	// maxTimestamp is the end of the year 9999, in ms. Python has no later time.
-	maxTimestamp = 253402300799999
+	maxTimestamp = LastMicros / 1000
 	// maxErrorBytes bounds a reason, which can quote the record.
 	maxErrorBytes = 1000
 	// maxHeaders bounds a row's memory. A header of 2 bytes takes 192 as a value.
@@ -91,6 +91,7 @@ type Builder struct {
 // A plan is how the values of one type become rows, or why they cannot.
 type plan struct {
 	projection *Projection
+	times      Times // of the value
 	err        error
 }
 
@@ -132,6 +133,7 @@ func (b *Builder) build(r *Record, d Datum, reason error, a *typed.Arena) (typed
 	if !ok {
 		incoming := rowType(d.Type)
 		p.projection, p.err = b.evolve(incoming)
+		p.times = TimesOf(incoming, timestampField)
 		b.plans.put(d.Type, p, countFields(incoming))
 	}
 	if p.err != nil {
@@ -155,6 +157,9 @@ func (b *Builder) build(r *Record, d Datum, reason error, a *typed.Arena) (typed
 		copy(items[len(recordFields):], d.Value.Items)
 	default:
 		items[len(recordFields)] = d.Value
+	}
+	if p.times.Clamp(items) {
+		items[rawField] = nullable(r.Value) // It has the original values.
 	}
 	return p.projection.Apply(typed.ItemsValue(items), a)
 }

@@ -16,6 +16,7 @@ const (
 	beforeField  = "before"
 	afterField   = "after"
 	sourceField  = "source"
+	timeField    = "ts_ms"
 	deletedField = "__deleted"
 )
 
@@ -34,6 +35,7 @@ type envelopes struct {
 	// These describe the row of the last envelope.
 	declared map[string]Declaration
 	inferred *typed.Type
+	absent   []int
 }
 
 // IsEnvelope reports whether a type is that of Debezium's envelopes.
@@ -56,7 +58,7 @@ func IsEnvelopeJSON(j *fastjson.Value) bool {
 // The result is a struct, or null for a tombstone and for a null payload. A record that
 // ExtractNewRecordState has flattened gets an envelope of only "op", which is u or d, and "after".
 func (d *Decoder) Envelope(ctx context.Context, r *Record, a *typed.Arena) (Datum, error) {
-	d.envelopes.declared, d.envelopes.inferred = nil, nil
+	d.envelopes.declared, d.envelopes.inferred, d.envelopes.absent = nil, nil, d.envelopes.absent[:0]
 	datum, plain, err := d.decodeStrict(ctx, &d.envelope, r.Value, r.header(d.envelope.header), a)
 	switch {
 	case err == nil && plain != nil && IsEnvelopeJSON(plain):
@@ -150,7 +152,7 @@ func (d *Decoder) inferEnvelope(j *fastjson.Value, a *typed.Arena) (Datum, error
 			p.shape.Add(p.tree)
 		}
 	}
-	items := append(a.Values(1 + len(parts))[:0], typed.BytesValue(a.Copy(j.GetStringBytes(opField))))
+	items := append(a.Values(2 + len(parts))[:0], typed.BytesValue(a.Copy(j.GetStringBytes(opField))))
 	for _, p := range parts {
 		var datum Datum
 		if p.tree != nil && p.tree.Type() != fastjson.TypeNull {
@@ -161,7 +163,14 @@ func (d *Decoder) inferEnvelope(j *fastjson.Value, a *typed.Arena) (Datum, error
 		}
 		items = append(items, datum.Value)
 	}
+	items = append(items, typed.IntValue(j.GetInt64(timeField)))
 	d.envelopes.inferred = row.compiled().extendedType()
+	before, old := j.Get(beforeField), items[2].Items
+	for i, v := range old {
+		if isExtra := i == len(old)-1; isExtra || !v.Valid && !before.Exists(d.envelopes.inferred.Fields[i].Name) {
+			d.envelopes.absent = append(d.envelopes.absent, i)
+		}
+	}
 	return Datum{d.envelopeType(d.envelopes.inferred, source.compiled().extendedType()), typed.ItemsValue(items)}, nil
 }
 
@@ -183,7 +192,8 @@ func (d *Decoder) envelopeType(row, source *typed.Type) *typed.Type {
 	}
 	fields := []typed.Field{{Name: opField, Type: typed.Type{Kind: typed.String}}, {Name: afterField, Type: *row}}
 	if source != nil {
-		fields = append(fields, typed.Field{Name: beforeField, Type: *row}, typed.Field{Name: sourceField, Type: *source})
+		fields = append(fields, typed.Field{Name: beforeField, Type: *row}, typed.Field{Name: sourceField, Type: *source},
+			typed.Field{Name: timeField, Type: typed.Type{Kind: typed.Long}})
 	}
 	t = &typed.Type{Kind: typed.Struct, Fields: fields}
 	d.envelopes.types.put(key, t, countFields(*row))
@@ -192,3 +202,7 @@ func (d *Decoder) envelopeType(row, source *typed.Type) *typed.Type {
 
 // Inferred reports whether the last envelope had no schema.
 func (d *Decoder) Inferred() bool { return d.envelopes.inferred != nil }
+
+// Absent returns the positions of the columns that the last envelope's old row may lack. Without a
+// schema its type has all columns so far, also dropped ones, whose values may be in [ExtraColumn].
+func (d *Decoder) Absent() []int { return d.envelopes.absent }
