@@ -20,7 +20,7 @@ func (s *Superseded) add(e *event, starts bool) {
 	switch {
 	case starts:
 		s.Moment, s.Settled = Moment{min(e.at.Ms, e.sentMs), e.at.Position}, true
-	case s.Settled || len(e.changes) == 0 || e.origin != fromLog && e.origin != fromSeconds:
+	case s.Settled || len(e.changes) == 0 || e.origin != fromLog:
 	case s.Ms == 0:
 		s.Moment, s.Settled = e.at, e.options.Partitions == 1
 	default:
@@ -29,7 +29,8 @@ func (s *Superseded) add(e *event, starts bool) {
 }
 
 // superseded reports whether the event is from before the table's rebuild, and so has no effect. In
-// doubt it is not: a repeated change may pause the table, but a dropped one is lost unnoticed.
+// doubt it is not: a repeated change may pause the table, but a dropped one is lost unnoticed. So
+// none of Canal's is, whose times are those of the statements' starts.
 func (e *event) superseded(m Mark) bool {
 	s := e.State.Superseded
 	switch {
@@ -37,8 +38,6 @@ func (e *event) superseded(m Mark) bool {
 		return false
 	case e.origin == fromNowhere: // A tombstone follows its delete.
 		return e.layout != nil && e.layout.keyOnly && m.SupersededTo != 0 && m.SupersededTo == e.offset
-	case e.origin == fromSeconds: // The time is that of the statement's start.
-		return e.at.Ms < s.Ms-skewMs
 	case e.origin != fromLog || e.at.Position == 0 || e.at.Position >= s.Position:
 		return false
 	case e.serial: // The time only tells another server's positions.

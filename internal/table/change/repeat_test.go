@@ -82,11 +82,9 @@ func TestRepeatedStatements(t *testing.T) {
 			h := newHarnessWith(t, Canal(""), Options{Partitions: 1, Rebuilding: true})
 			h.add("", after)
 			h.publish()
-			for _, m := range []string{before, statement, after, wrote("INSERT", 50, 3, 9).message} { // The last has waited for a lock.
-				h.add("", m)
-			}
+			h.add("", wrote("INSERT", 3, 3, 9).message) // It has run since long before the rebuild.
 			h.expect("{id: 2, v: 8}", "{id: 3, v: 9}")
-			h.refuses("", ddl(kind, 101, sql), "source table")
+			h.refuses("", statement, "source table")
 		})
 		t.Run(kind+" after it was skipped", func(t *testing.T) {
 			h := newHarnessWith(t, Canal(""), onePartitionOnly)
