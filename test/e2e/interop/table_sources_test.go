@@ -133,7 +133,7 @@ func startPostgres(t *testing.T) (port string, sql func(*testing.T, string) stri
 	if err != nil || len(bins) == 0 {
 		t.Fatalf("found PostgreSQL in %v: %v", bins, err)
 	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	bin, owner := bins[len(bins)-1], unprivileged(t, dir)
 	command := func(name string, args ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(bin, name), args...)
