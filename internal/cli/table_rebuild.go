@@ -13,7 +13,7 @@ import (
 func (a *app) tableRebuild() *cobra.Command {
 	var finish, cancel bool
 	return a.leaf(leaf{
-		use: "rebuild NAME", short: "Fill a current-state table anew from a snapshot of its source; readers keep the old rows meanwhile.",
+		use: "rebuild NAME", short: "Reload a current-state table from a snapshot of its source; readers keep the old rows meanwhile.",
 		example: "ottla table rebuild shop_orders  # then have Debezium take a snapshot\nottla table rebuild shop_orders --finish  # after an incremental one",
 		args:    cobra.ExactArgs(1), complete: a.completeTables, result: TableChanged{},
 		flags: func(f *pflag.FlagSet) {

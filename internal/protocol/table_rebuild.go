@@ -2,7 +2,7 @@ package protocol
 
 import "slices"
 
-// A TableRebuild has the writer fill a current-state table anew, while readers keep its old rows.
+// A TableRebuild has the writer reload a current-state table, while readers keep its old rows.
 // It is zero for a table that is not being rebuilt.
 type TableRebuild struct {
 	// ID is the table's version when the rebuild began.

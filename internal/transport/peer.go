@@ -34,7 +34,7 @@ type peer struct {
 	login      login
 	principal  auth.Principal  // set by identify and login alone
 	groups     []string        // of the principal; set by login alone
-	ctx        context.Context // carries the auth.Session; nil if that is to be made anew
+	ctx        context.Context // carries the auth.Session; nil if that is to be recreated
 
 	softwareName, softwareVersion string // of the client library (KIP-511); see maxSoftwareBytes
 }

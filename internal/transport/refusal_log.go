@@ -98,7 +98,7 @@ func (s *Server) noteResponse(r *Request, resp kmsg.Response) {
 		"clientId", client.id, "api", r.API.Name, "error", name, "message", shorten(message), "remedy", codeRemedies[code], "times", n)
 }
 
-// noteEarlyFetch logs that a Fetch may not wait for records, for want of memory.
+// noteEarlyFetch logs that a Fetch may not wait for records, because memory is short.
 func (s *Server) noteEarlyFetch(c *Conn, h protocol.RequestHeader) {
 	client := clientOf(h)
 	if n := s.hints.due("early fetch", client); n > 0 {

@@ -10,7 +10,7 @@ import (
 	"ottla/internal/schema/typed"
 )
 
-// The stage is a branch in which a table is built anew, unseen by readers. It shares no snapshot
+// The stage is a branch in which a table is rebuilt, unseen by readers. It shares no snapshot
 // with the main branch. Of the table's properties, its commits change only the horizon.
 const (
 	stageBranch = "ottla-rebuild"
