@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
 
 // collectorHeadroom is how much garbage, in bytes, the Go runtime lets pile up at least before it
@@ -20,7 +21,10 @@ const spareProcessors = 8
 
 // tuneRuntime sets the Go runtime for a process that is nothing but a broker, until undo.
 func tuneRuntime() (undo func()) {
-	headroom := make([]byte, collectorHeadroom)
+	// A Builder does not clear its memory. make would clear all of it if a single page was in use
+	// before, which depends on the timing of the start.
+	headroom := new(strings.Builder)
+	headroom.Grow(collectorHeadroom)
 	before, cores := runtime.GOMAXPROCS(0), runtime.NumCPU()
 	// A container that may use only some of the processors gets none to spare: more threads would
 	// use up its share sooner, and it would then stand still for longer.
