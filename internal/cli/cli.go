@@ -156,12 +156,17 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpCommand(a.help())
 	groupByTask(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
-	root.Version = versionInfo().String()
-	root.SetVersionTemplate("{{.Version}}\n")
+	// Cobra's own flag needs a template for our text, and text/template calls methods by name. The
+	// linker would then keep every exported method of every library.
+	version := root.Flags().Bool("version", false, "version for ottla")
 	root.SetIn(a.In)
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *version {
+			_, err := fmt.Fprintln(a.out, versionInfo())
+			return err
+		}
 		if len(args) > 0 {
 			return unknownCommand(cmd, args[0])
 		}
