@@ -13,7 +13,6 @@ import (
 
 // Rules are the topic policies and the quotas that a user may see.
 type Rules struct {
-	All        bool // they are all that the cluster has, and not only those that concern the user
 	Policies   policy.Rules
 	Quotas     []protocol.Quota
 	Violations []protocol.PolicyViolation
@@ -57,7 +56,7 @@ func (c *Cluster) rulesAt(ctx context.Context, id int32, req *protocol.DescribeR
 	for _, r := range resp.Policies {
 		settings[r.Key] = r.Value
 	}
-	return Rules{resp.All, policy.FromSettings(settings), resp.Quotas, resp.Violations}, kerr.ErrorForCode(resp.ErrorCode)
+	return Rules{policy.FromSettings(settings), resp.Quotas, resp.Violations}, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // A Policy is a rule of a topic policy, with the topics that violate it.

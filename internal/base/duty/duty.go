@@ -62,8 +62,7 @@ type Work struct {
 // A State is work with its history.
 type State struct {
 	Work
-	DueSince time.Time // when it was first listed, without a break since
-	Advanced time.Time // when it was last seen to advance; DueSince if it never was
+	Advanced time.Time // when it was last seen to advance, or else when it became due
 }
 
 const (

@@ -118,7 +118,7 @@ func TestOneCallHangsAmongOthers(t *testing.T) {
 		return watch.Stalled(calls.Due(DiskRead), start.Add(after))
 	}
 	look(0)
-	if stalled := look(time.Minute); len(stalled) != 1 || stalled[0].Subject != bad || !stalled[0].DueSince.Equal(start) {
+	if stalled := look(time.Minute); len(stalled) != 1 || stalled[0].Subject != bad || !stalled[0].Advanced.Equal(start) {
 		t.Errorf("stalled are %+v, want only %s", stalled, bad)
 	}
 	hung.End()

@@ -28,9 +28,6 @@ func (w *Watch) Stalled(due []Work, now time.Time) (stalled []State) {
 	for _, work := range due {
 		k := key{work.Duty, work.Subject, work.ID}
 		s, known := w.seen[k]
-		if !known {
-			s.DueSince = now
-		}
 		if !known || work.Progress != s.Progress || work.Queued || s.Queued {
 			s.Advanced = now
 		} else if work.Err == nil { // a retry has begun, or the alarm would end and come back
