@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/protocol"
@@ -15,7 +15,7 @@ import (
 
 // TestApiVersionsRequests: requests are checked as Apache Kafka does (ApiVersionsRequest.isValid).
 func TestApiVersionsRequests(t *testing.T) {
-	v := view.New(parse(t, map[string]string{"node.id": "7"}), "")
+	v := view.New(configtest.Parse(t, map[string]string{"node.id": "7"}), "")
 	v.ClusterID = "c"
 	cluster := kmsg.StringPtr("c")
 	for _, test := range []struct {
@@ -44,13 +44,4 @@ func TestApiVersionsRequests(t *testing.T) {
 			t.Errorf("%s: code %d with %d APIs, want %d", test.what, got.ErrorCode, len(got.ApiKeys), test.want)
 		}
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"ottla"
@@ -17,32 +16,13 @@ import (
 	"ottla/test/testenv"
 )
 
-// A sharedLog is a node's log, which a test reads while the node runs.
-type sharedLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *sharedLog) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(line)
-}
-
-// take returns what was logged since the last call.
-func (l *sharedLog) take() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	defer l.text.Reset()
-	return l.text.String()
-}
-
 // TestTeamInTheAuditTrail: no command that a team may run logs a denial, and `ottla audit` has the
 // team's changes.
 func TestTeamInTheAuditTrail(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	log, dir := new(sharedLog), t.TempDir()
+	log, dir := new(testenv.Log), t.TempDir()
+	denials := func() int { return strings.Count(log.String(), "msg=denied") }
 	b, err := ottla.Start(t.Context(), ottla.Config{Logger: slog.New(slog.NewTextHandler(log, nil)), Properties: map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,TEAMS://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "sasl.enabled.mechanisms": "PLAIN",
 		"listener.security.protocol.map":             "PLAINTEXT:PLAINTEXT,TEAMS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -80,13 +60,15 @@ func TestTeamInTheAuditTrail(t *testing.T) {
 		"schema register shop.orders-value DIR/s.avsc", "schema list", "table list", "export topics", "apply -f DIR/t.yaml --yes", "audit",
 		"topic delete shop.orders --yes",
 	} {
-		if run(shop, command, 0); strings.Contains(log.take(), "msg=denied") {
+		before := denials()
+		if run(shop, command, 0); denials() > before {
 			t.Errorf("%s has logged a denial", command)
 		}
 	}
 	for _, command := range []string{"acl list", "cluster status"} {
+		before := denials()
 		cli.Run(t.Context(), cli.IO{Args: strings.Fields(command + " " + shop), Out: new(bytes.Buffer), Err: new(bytes.Buffer)})
-		if !strings.Contains(log.take(), "msg=denied") {
+		if denials() == before {
 			t.Errorf("%s has logged no denial", command)
 		}
 	}

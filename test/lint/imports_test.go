@@ -151,6 +151,7 @@ var mayImport = map[string]string{
 	"tiered/state":          "",
 	"transport":             "auth auth/sasl observe/latency observe/usage protocol",
 
+	"config/configtest":      "config",
 	"schema/typed/typedtest": "schema/typed",
 
 	// Tests and tools.

@@ -59,7 +59,7 @@ func TestSignInsAreAudited(t *testing.T) {
 		`sign-in console "" by "User:vera@example.test" at 127.0.0.1: method=oidc`,
 		`sign-out console "" by "User:vera@example.test" at 127.0.0.1:`,
 		`refuse-sign-in registry "" by "" at 127.0.0.1: method=token reason=`)
-	if c.log.has(program.bearer) {
+	if c.hasLogged(program.bearer) {
 		t.Error("the log has the token")
 	}
 }

@@ -1,7 +1,6 @@
 package signin
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -51,25 +49,11 @@ type cluster struct {
 	apps       []string // host:port of each node's SASL listener
 	configs    []ottla.Config
 	root       *kgo.Client // of a super user
-	log        logBuffer
+	log        testenv.Log
 }
 
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) has(text string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return strings.Contains(b.text.String(), text)
-}
+// hasLogged reports whether the log of any node has the text.
+func (c *cluster) hasLogged(text string) bool { return strings.Contains(c.log.String(), text) }
 
 func startCluster(t *testing.T, nodes int, issuer string, settings map[string]string) *cluster {
 	t.Helper()

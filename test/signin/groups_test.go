@@ -70,7 +70,7 @@ func TestGroupsOfClients(t *testing.T) {
 	p := startProvider(t)
 	c := startCluster(t, 2, p.issuer, map[string]string{"super.users": "User:ANONYMOUS;User:root",
 		"ottla.oauthbearer.groups.claim": "", "listener.name.apps.ottla.oauthbearer.groups.claim": "groups"})
-	if c.log.has("cannot be set per listener") {
+	if c.hasLogged("cannot be set per listener") {
 		t.Error("the listener's claim is called ignored")
 	}
 	c.fillShop()

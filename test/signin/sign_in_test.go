@@ -42,7 +42,7 @@ func TestRefusal(t *testing.T) {
 	p.setUser(object{"sub": "7", "email": "boss@example.test", "email_verified": false})
 	b.get(b.begin(site, "/groups")).want(t, http.StatusForbidden, "ottla.console.oidc.email.trusted").want(t, http.StatusForbidden, "next=%2Fgroups")
 	b.get(site+"/api/v1/visitor").want(t, http.StatusUnauthorized, "")
-	if !c.log.has("has not verified the address boss@example.test") {
+	if !c.hasLogged("has not verified the address boss@example.test") {
 		t.Error("the log lacks the refusal")
 	}
 	if again, err := url.Parse(b.begin(site, "/")); err != nil || again.Query().Get("prompt") != "login" {
@@ -68,7 +68,7 @@ func TestSignOut(t *testing.T) {
 	testnode.Await(t, "the other node refuses the session", func() bool { return stolen.get(visitor(0)).status == http.StatusUnauthorized })
 
 	for _, line := range []string{"action=sign-in", "action=sign-out"} {
-		if !c.log.has(line) {
+		if !c.hasLogged(line) {
 			t.Errorf("the log lacks %s", line)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 )
 
@@ -12,7 +12,7 @@ import (
 // before a coordinator does. Other topics get what is set on the broker, else the controller's
 // defaults.
 func TestTopicsMadeOnTheFly(t *testing.T) {
-	b := New(view.New(parse(t, map[string]string{"offsets.topic.num.partitions": "7", "default.replication.factor": "2"}), ""), nil, nil)
+	b := New(view.New(configtest.Parse(t, map[string]string{"offsets.topic.num.partitions": "7", "default.replication.factor": "2"}), ""), nil, nil)
 	for name, want := range map[string]string{
 		"t":                   "-1 partitions, 2 replicas",
 		"__consumer_offsets":  "7 partitions, 1 replicas, cleanup.policy=compact, compression.type=producer, segment.bytes=104857600",
@@ -28,13 +28,4 @@ func TestTopicsMadeOnTheFly(t *testing.T) {
 			t.Errorf("%s is made with\n %s, want\n %s", name, got, want)
 		}
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 )
 
 // A batch may be as large as the topic allows, but not larger than the node allows.
@@ -17,7 +17,7 @@ func TestMaxDecompressed(t *testing.T) {
 		{"1000", "900", 900},
 		{"1000", "2000", 1000},
 	} {
-		c := parse(t, map[string]string{"ottla.produce.max.decompressed.bytes": test.node})
+		c := configtest.Parse(t, map[string]string{"ottla.produce.max.decompressed.bytes": test.node})
 		own := map[string]string{}
 		if test.topic != "" {
 			own["max.decompressed.message.bytes"] = test.topic
@@ -26,7 +26,7 @@ func TestMaxDecompressed(t *testing.T) {
 			t.Errorf("node %s, topic %q: %d, want %d", test.node, test.topic, got, test.want)
 		}
 	}
-	c := parse(t, map[string]string{"max.decompressed.message.bytes": "800"})
+	c := configtest.Parse(t, map[string]string{"max.decompressed.message.bytes": "800"})
 	if got := produceRules(c, c.Topic(nil)).MaxDecompressedBytes; got != 800 {
 		t.Errorf("by the broker's key: %d, want 800", got)
 	}
@@ -34,17 +34,8 @@ func TestMaxDecompressed(t *testing.T) {
 
 // The broker's key allows a negative interval, and Kafka then never flushes by time.
 func TestNegativeFlushInterval(t *testing.T) {
-	c := parse(t, map[string]string{"log.flush.interval.ms": "-1"})
+	c := configtest.Parse(t, map[string]string{"log.flush.interval.ms": "-1"})
 	if got := logConfig("t", c, c.Topic(nil)).FlushInterval; got != math.MaxInt64 {
 		t.Errorf("logs are flushed after %s", got)
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/logging"
 	"ottla/internal/host/security"
 	"ottla/internal/host/view"
@@ -20,7 +20,7 @@ import (
 // get another's answer.
 func TestAlterConfigsAnswers(t *testing.T) {
 	const topicType, brokerType = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
-	v := view.New(parse(t, nil), "")
+	v := view.New(configtest.Parse(t, nil), "")
 	h := New(v, nil, security.NewCertificates(v, nil), logging.New(slog.DiscardHandler), nil)
 	forward := func(_ context.Context, inner kmsg.Request) (kmsg.Response, error) {
 		resp := inner.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
@@ -63,13 +63,4 @@ func TestAlterConfigsAnswers(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("answers (-want +got):\n%s", d)
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 )
 
@@ -25,17 +26,8 @@ func TestMaxProducers(t *testing.T) {
 // The background flush can be turned off.
 func TestFlushInterval(t *testing.T) {
 	for setting, want := range map[string]time.Duration{"0": -1, "1000": time.Second, "250": 250 * time.Millisecond} {
-		if got := flushInterval(parse(t, map[string]string{"ottla.log.flush.background.ms": setting})); got != want {
+		if got := flushInterval(configtest.Parse(t, map[string]string{"ottla.log.flush.background.ms": setting})); got != want {
 			t.Errorf("with %s ms: %v, want %v", setting, got, want)
 		}
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

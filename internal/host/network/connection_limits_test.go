@@ -6,12 +6,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/transport"
 )
 
 func TestConnectionLimits(t *testing.T) {
-	got := connectionLimits(parse(t, map[string]string{
+	got := connectionLimits(configtest.Parse(t, map[string]string{
 		"listeners":       "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 		"max.connections": "100", "max.connections.per.ip": "10", "max.connections.per.ip.overrides": "10.0.0.1:20,[0:0::1]:30,app:40", "max.connection.creation.rate": "50",
 		"listener.name.plaintext.max.connections": "7", "listener.name.controller.max.connection.creation.rate": "3",
@@ -27,16 +27,7 @@ func TestConnectionLimits(t *testing.T) {
 
 // A rate of 0 is as little as possible in Kafka, and would be no limit in package transport.
 func TestZeroCreationRate(t *testing.T) {
-	if got := connectionLimits(parse(t, map[string]string{"max.connection.creation.rate": "0"}), nil).CreationRate; got != 1 {
+	if got := connectionLimits(configtest.Parse(t, map[string]string{"max.connection.creation.rate": "0"}), nil).CreationRate; got != 1 {
 		t.Errorf("%d connections may begin in a second", got)
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/auth"
 	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		c := parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:admin", "allow.everyone.if.no.acl.found": "true"})
+		c := configtest.Parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:admin", "allow.everyone.if.no.acl.found": "true"})
 		g := NewAuthorizer(view.New(c, ""), slog.New(slog.NewTextHandler(&log, nil)))
 		may := func(ctx context.Context) bool { return g.Allows(ctx, auth.Read, auth.Topic, "t") }
 		if may(as(t, "alice")) || !may(as(t, "admin")) || !may(auth.AsNode(as(t, "alice"))) || may(t.Context()) {
@@ -47,7 +48,7 @@ func TestGuard(t *testing.T) {
 
 // TestGuardDoesNotAllocate: it is asked for each topic of each Produce and Fetch.
 func TestGuardDoesNotAllocate(t *testing.T) {
-	c := parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true"})
+	c := configtest.Parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true"})
 	g := NewAuthorizer(view.New(c, ""), slog.New(slog.DiscardHandler))
 	g.loaded.Store(true)
 	ctx := as(t, "alice")
@@ -59,21 +60,12 @@ func TestGuardDoesNotAllocate(t *testing.T) {
 // TestLongNameInAuditLog: a client chooses the names, and must not fill the disk with them.
 func TestLongNameInAuditLog(t *testing.T) {
 	var log strings.Builder
-	c := parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer})
+	c := configtest.Parse(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer})
 	g := NewAuthorizer(view.New(c, ""), slog.New(slog.NewTextHandler(&log, nil)))
 	g.Allows(as(t, "eve"), auth.Read, auth.Group, strings.Repeat("\x00", 32767))
 	if log.Len() == 0 || log.Len() > 2000 {
 		t.Errorf("a refusal takes %d bytes of the audit log", log.Len())
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }
 
 // as returns a context for the requests of a user.

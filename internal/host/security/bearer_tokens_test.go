@@ -13,6 +13,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 )
 
@@ -25,7 +26,7 @@ func TestBearerTokenKeepsGroups(t *testing.T) {
 	}))
 	defer keys.Close()
 	const module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;"
-	v := view.New(parse(t, map[string]string{
+	v := view.New(configtest.Parse(t, map[string]string{
 		"listeners":                      "PLAINTEXT://127.0.0.1:0,JOBS://127.0.0.1:0,APPS://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,JOBS:SASL_PLAINTEXT,APPS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"sasl.enabled.mechanisms":        "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": keys.URL,

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"ottla/internal/auth/sasl"
+	"ottla/internal/config/configtest"
 	"ottla/internal/host/view"
 )
 
 // TestUnknownVisitor: the password of a user who does not exist is hashed, too. Passwords are
 // checked one at a time, so with many at once a difference would outgrow the delay of the answer.
 func TestUnknownVisitor(t *testing.T) {
-	v, logger := view.New(parse(t, nil), ""), slog.New(slog.DiscardHandler)
+	v, logger := view.New(configtest.Parse(t, nil), ""), slog.New(slog.DiscardHandler)
 	users := NewConsoleUsers(v, NewAuthenticator(v, logger), NewAuthorizer(v, logger))
 	fastest := func(f func()) time.Duration {
 		least := time.Hour

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"ottla/internal/config"
+	"ottla/internal/config/configtest"
 	"ottla/internal/quorum"
 )
 
@@ -30,7 +30,7 @@ func TestMetadataLogSettings(t *testing.T) {
 			quorum.LogOptions{SegmentBytes: 1 << 30, SegmentAge: week, MaxBytes: 1, MaxAge: 1, QuarantineAge: 1},
 		},
 	} {
-		if diff := cmp.Diff(test.want, LogOptions(parse(t, test.settings))); diff != "" {
+		if diff := cmp.Diff(test.want, LogOptions(configtest.Parse(t, test.settings))); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", test.settings, diff)
 		}
 	}
@@ -42,17 +42,8 @@ func TestElectionTimeout(t *testing.T) {
 		time.Second: nil, 3 * time.Second: {election: "3000"}, 10 * time.Second: {fetch: "10000"},
 		500 * time.Millisecond: {fetch: "500"}, 5 * time.Second: {election: "5000", fetch: "2000"},
 	} {
-		if got := ElectionTimeout(parse(t, settings)); got != want {
+		if got := ElectionTimeout(configtest.Parse(t, settings)); got != want {
 			t.Errorf("%v: %s, want %s", settings, got, want)
 		}
 	}
-}
-
-func parse(t *testing.T, settings map[string]string) *config.Config {
-	t.Helper()
-	c, err := config.Parse(config.Sources{Properties: settings})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
 }
