@@ -507,6 +507,11 @@ func (c *cluster) activeController(ctx context.Context) int32 {
 // byte. They may have cut their segments at other places.
 func (c *cluster) compareReplicas(topic string) {
 	c.t.Helper()
+	c.compareReplicasOf(topic, partitions)
+}
+
+func (c *cluster) compareReplicasOf(topic string, partitions int) {
+	c.t.Helper()
 	for _, n := range c.nodes {
 		n.kill()
 	}

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ottla/internal/cli"
+	_ "ottla/test/assertions" // the nodes check their invariants
 	"ottla/test/testenv"
 )
 
@@ -68,6 +69,9 @@ func startLab() int {
 	}
 	if flag.Parse(); err == nil && *verdictFlag != "" {
 		err = installJudges(context.Background())
+	}
+	if err == nil && (*verdictFlag != "" || *soakFlag > 0) {
+		_, err = testenv.Versitygw(context.Background())
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
@@ -144,6 +148,8 @@ func (h host) netns() string {
 	return fmt.Sprintf("-n n%d", h)
 }
 
+func (h host) netnsPath() string { return fmt.Sprintf("%s/netns/n%d", labDir, h) }
+
 func (h host) device() string {
 	if h == outside {
 		return "br0"
@@ -157,8 +163,26 @@ func (h host) in(cmd *exec.Cmd) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd.Path, cmd.Args = nsenter, append([]string{"nsenter", fmt.Sprintf("--net=%s/netns/n%d", labDir, h)}, cmd.Args...)
+	cmd.Path, cmd.Args = nsenter, append([]string{"nsenter", "--net=" + h.netnsPath()}, cmd.Args...)
 	return cmd, nil
+}
+
+// openAt returns the socket that open makes in the network of a node's host.
+func openAt[T any](h host, open func() (T, error)) (socket T, err error) {
+	network, err := os.Open(h.netnsPath())
+	if err != nil {
+		return socket, err
+	}
+	defer network.Close()
+	var thread sync.WaitGroup
+	thread.Go(func() {
+		runtime.LockOSThread() // the thread ends with this goroutine
+		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
+			socket, err = open()
+		}
+	})
+	thread.Wait()
+	return socket, err
 }
 
 // connectNodes makes a network for each node, and a bridge between them.

@@ -4,25 +4,41 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 
-	"github.com/rclone/gofakes3"
-	"github.com/rclone/gofakes3/s3mem"
+	"ottla/test/testenv"
 )
 
-const bucket = "cold"
+const (
+	bucket               = "cold"
+	accessKey, secretKey = "test", "testtest"
+	storePort            = ":9000"
+	storeEndpoint        = "127.0.0.1" + storePort // in the network of each node
+)
 
-// An objectStore is an S3 service in the memory of the test.
+// storeSettings give a node the tiered storage of an [objectStore].
+var storeSettings = []string{
+	"remote.log.storage.system.enable=true", "rlmm.config.remote.log.metadata.topic.num.partitions=3",
+	"ottla.remote.url=s3://" + bucket + "/lab?region=us-east-1&endpoint=http://" + storeEndpoint,
+}
+
+// An objectStore is a real S3 server, versitygw, on the host of the test. Each node reaches it
+// through a proxy on its own loopback address, which also makes the outages.
 type objectStore struct {
-	url     string // for ottla.remote.url
-	objects *s3mem.Backend
-	service http.Handler
+	objects string // the directory of the bucket
 
 	refusing atomic.Bool
 	resumed  atomic.Pointer[chan struct{}] // closed at the end of the last hang
@@ -31,38 +47,58 @@ type objectStore struct {
 // startObjectStore starts the store, and sets the keys for the nodes that are started afterwards.
 func startObjectStore(t *testing.T) *objectStore {
 	t.Helper()
-	t.Setenv("AWS_ACCESS_KEY_ID", "test")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
+	t.Setenv("AWS_ACCESS_KEY_ID", accessKey)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", secretKey)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	o := &objectStore{objects: s3mem.New()}
-	if err := o.objects.CreateBucket(t.Context(), bucket); err != nil {
-		t.Fatal(err)
+	root, output := t.TempDir(), logFile(t, "store")
+	o := &objectStore{objects: filepath.Join(root, bucket)}
+	program, err := testenv.Versitygw(t.Context())
+	cmd := exec.Command(program, "--port", outside.ip()+storePort, "--access", accessKey, "--secret", secretKey, "--keep-alive", "--quiet", "posix", root)
+	cmd.Stdout, cmd.Stderr = output, output
+	if err := errors.Join(err, os.Mkdir(o.objects, 0o755), cmd.Start()); err != nil {
+		t.Fatalf("start the object store: %v", err)
 	}
-	o.service = gofakes3.New(o.objects).Server()
-	listener, err := net.Listen("tcp", outside.ip()+":0")
-	if err != nil {
-		t.Fatal(err)
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // fails if it has ended
+		_ = cmd.Wait()         // says that it was killed
+	})
+	for _, h := range hosts()[1 : nodes+1] {
+		o.startProxy(t, h, log.New(output, fmt.Sprintf("proxy of node %d: ", h), log.Ltime))
 	}
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: o}}
-	server.Start()
-	t.Cleanup(server.Close)
-	o.url = fmt.Sprintf("s3://%s/soak?region=us-east-1&endpoint=%s", bucket, server.URL)
 	return o
 }
 
-func (o *objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if o.refusing.Load() {
-		http.Error(w, "the store is down", http.StatusServiceUnavailable)
-		return
+// startProxy serves storeEndpoint on a host. It also connects from there, so that the faults of the
+// host's network affect its requests.
+func (o *objectStore) startProxy(t *testing.T, h host, errorLog *log.Logger) {
+	t.Helper()
+	listener, err := openAt(h, func() (net.Listener, error) { return net.Listen("tcp", storeEndpoint) })
+	if err != nil {
+		t.Fatal(err)
 	}
-	if resumed := o.resumed.Load(); resumed != nil {
-		<-*resumed
+	proxy := &httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", outside.ip()+storePort }, // the signed Host stays
+		Transport: &http.Transport{MaxIdleConnsPerHost: 32, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return openAt(h, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, network, address) })
+		}},
+		ErrorLog: errorLog,
 	}
-	if q := r.URL.Query(); q.Has("delimiter") && q.Get("delimiter") == "" { // the service would take it for one
-		q.Del("delimiter")
-		r.URL.RawQuery = q.Encode()
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: o.withOutages(proxy)}}
+	server.Start()
+	t.Cleanup(server.Close)
+}
+
+func (o *objectStore) withOutages(service http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if o.refusing.Load() {
+			http.Error(w, "the store is down", http.StatusServiceUnavailable)
+			return
+		}
+		if resumed := o.resumed.Load(); resumed != nil {
+			<-*resumed
+		}
+		service.ServeHTTP(w, r)
 	}
-	o.service.ServeHTTP(w, r)
 }
 
 // faults returns the outages of the store. Each affects all nodes, whichever it is drawn for.
@@ -84,13 +120,19 @@ func (o *objectStore) faults() []fault {
 
 // list returns a line for each object, and the bytes of all.
 func (o *objectStore) list() (lines []byte, bytes int64, err error) {
-	all, err := o.objects.ListBucket(context.Background(), bucket, nil, gofakes3.ListBucketPage{})
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, object := range all.Contents {
-		lines = fmt.Appendln(lines, object.Key, object.Size, object.LastModified)
-		bytes += object.Size
-	}
-	return lines, bytes, nil
+	err = fs.WalkDir(os.DirFS(o.objects), ".", func(key string, entry fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = entry.Info()
+		}
+		if err == nil && !info.IsDir() {
+			lines = fmt.Appendln(lines, key, info.Size(), info.ModTime())
+			bytes += info.Size()
+		}
+		if errors.Is(err, fs.ErrNotExist) { // it was deleted meanwhile
+			return nil
+		}
+		return err
+	})
+	return lines, bytes, err
 }

@@ -65,9 +65,8 @@ func startSoak(t *testing.T) *soak {
 	}
 
 	s.cluster = newCluster(t, common, func(n *node) {
-		n.own = slices.Concat(n.own, logins, authorized, n.certificate(a), n.listeners("CLIENTS:9094", "CONTROLLER:9093"), []string{
+		n.own = slices.Concat(n.own, storeSettings, logins, authorized, n.certificate(a), n.listeners("CLIENTS:9094", "CONTROLLER:9093"), []string{
 			"listener.security.protocol.map=CLIENTS:SASL_SSL,CONTROLLER:SSL", "listener.name.controller.ssl.client.auth=required", "inter.broker.listener.name=CLIENTS",
-			"remote.log.storage.system.enable=true", "ottla.remote.url=" + s.store.url, "rlmm.config.remote.log.metadata.topic.num.partitions=3",
 			fmt.Sprintf("ottla.schema.registry.listener=%s:%d", n.ip(), registryPort), fmt.Sprintf("ottla.console.tls.listener=%s:%d", n.ip(), consoleTLSPort),
 		})
 	})
@@ -82,14 +81,21 @@ func startSoak(t *testing.T) *soak {
 	s.createTopic(probeTopic, rotations())
 	s.awaitTopics(append(tiered, probeTopic)...)
 
-	s.mirror = &cluster{t: t, began: s.began, replicas: 1}
-	s.mirror.door.Store(newDoor(9092, nil, nil))
-	s.mirror.addNode(nodes+1, common, (*node).standAlone).start()
-	s.mirror.connect()
-	s.mirror.awaitBrokers(1)
+	s.mirror = s.startSecondCluster(common)
 	s.mirror.ottla("mirror", "create", "soak", "--topics", faultTopic+".*", "--source", s.nodes[1].ip()+":9094,"+s.nodes[0].ip()+":9094", "--source-config", aliceProperties(t, a))
 	s.mirror.awaitTopics(tiered...)
 	return s
+}
+
+// startSecondCluster starts a cluster of one node on the spare host, for a mirror.
+func (c *cluster) startSecondCluster(change func(*node)) *cluster {
+	c.t.Helper()
+	second := &cluster{t: c.t, began: c.began, replicas: 1}
+	second.door.Store(newDoor(9092, nil, nil))
+	second.addNode(nodes+1, change, (*node).standAlone).start()
+	second.connect()
+	second.awaitBrokers(1)
+	return second
 }
 
 // standAlone makes a node a cluster of its own.

@@ -26,28 +26,48 @@ import (
 // told, and the checks of that follow those in Kafka's tests/kafkatest.
 
 const (
+	tieredLoadTopic = faultTopic + "-tiered"
 	verifiableTopic = "verifiable"
 	copierInput     = "originals"
 	copierOutput    = "copies"
 	copierID        = "copier"  // its group and its transactional id
-	streamsGroup    = "EosTest" // fixed in EosTestClient
+	streamsGroup    = "EosTest" // fixed in EosTestClient, as are the topics of Streams
+	streamsInput    = "data"
 )
 
+// judgedTopics are the topics of a batch. Each kind of writer has a tiered one.
+var judgedTopics = map[string]struct {
+	replicas [][]int32
+	tiered   bool
+}{
+	faultTopic:      {slices.Repeat(rotations(), partitions/nodes), false},
+	tieredLoadTopic: {slices.Repeat(rotations(), partitions/nodes), true},
+	verifiableTopic: {slices.Repeat(rotations(), partitions/nodes), true},
+	copierInput:     {rotations()[:1], false},
+	copierOutput:    {rotations()[1:2], true},
+	streamsInput:    {rotations(), false},
+	"echo":          {rotations(), true},
+	"min":           {rotations(), false},
+	"sum":           {rotations(), true},
+}
+
 func (b *batch) startJudges() {
-	wide := slices.Repeat(rotations(), partitions/nodes)
-	b.createTopic(faultTopic, wide, "segment.bytes=16777216")
-	replicas := map[string][][]int32{
-		verifiableTopic: wide, copierInput: rotations()[:1], copierOutput: rotations()[1:2],
-		"data": rotations(), "echo": rotations(), "min": rotations(), "sum": rotations(), // of Streams
+	for name, topic := range judgedTopics {
+		var settings []string
+		if topic.tiered {
+			settings = tieredTopicSettings
+		}
+		if name == faultTopic || name == tieredLoadTopic {
+			settings = slices.Concat(settings, []string{"segment.bytes=16777216"})
+		}
+		b.createTopic(name, topic.replicas, settings...)
 	}
-	for topic := range replicas {
-		b.createTopic(topic, replicas[topic])
-	}
-	b.awaitTopics(slices.Collect(maps.Keys(replicas))...)
+	b.awaitTopics(slices.Collect(maps.Keys(judgedTopics))...)
 	b.topics = map[string]*transcript{
-		faultTopic:      newTranscript(faultTopic, partitions, acknowledgements, librdkafkaGroup),
-		verifiableTopic: newTranscript(verifiableTopic, partitions, acknowledgements, librdkafkaGroup, javaGroup),
-		copierOutput:    newTranscript(copierOutput, 1, librdkafkaGroup),
+		faultTopic:      newTranscript(faultTopic, acknowledgements, librdkafkaGroup),
+		tieredLoadTopic: newTranscript(tieredLoadTopic, acknowledgements, librdkafkaGroup),
+		verifiableTopic: newTranscript(verifiableTopic, acknowledgements, librdkafkaGroup, javaGroup),
+		copierOutput:    newTranscript(copierOutput, librdkafkaGroup),
 	}
 	b.copier, b.streams, b.verifiable = b.startCopier(), b.startStreams(), b.startVerifiable()
 	b.startLibrdkafka()
@@ -59,10 +79,22 @@ func (b *batch) finishJudges() {
 	b.copier.kill()
 	b.verifiable.producer.stop()
 	b.streams.finish()
-	b.checkTopic(verifiableTopic)
+	b.onDisk = map[string][]int64{}
+	for name, topic := range judgedTopics {
+		if topic.tiered {
+			b.onDisk[name] = b.awaitTiered(name)
+		}
+	}
+	b.awaitMirror()
+	b.t.Logf("%5.1fs the final reads begin", b.now().Seconds())
+	b.verifiable.startReader(b.cluster, finalGroup)
+	b.verifiable.startReader(b.mirror, mirrorGroup)
 	b.checkTopic(faultTopic)
+	b.checkTopic(tieredLoadTopic)
 	b.copier.check()
-	b.streams.verify()
+	b.checkTopic(verifiableTopic)
+	b.counts[tally.FromMirror] = b.topics[verifiableTopic].count(mirrorGroup)
+	b.streams.verify() // last, as it waits for the application's session to expire
 }
 
 // checkTopic has a new reader fetch a topic whose writer has stopped, and compares that log with
@@ -82,6 +114,10 @@ func (b *batch) checkTopic(topic string) (log []history.Record, ok bool) {
 	}
 	b.counts[tally.Lost] += int64(len(byKind[history.Lost]))
 	b.counts["records of "+topic] = int64(len(log))
+	if judgedTopics[topic].tiered {
+		b.countStored(topic, log)
+	}
+	b.t.Logf("%5.1fs %s is checked", b.now().Seconds(), topic)
 	return log, true
 }
 
@@ -121,7 +157,7 @@ func kcatLines(handle func(topic string, r history.Record)) lineHandler {
 func (b *batch) startLibrdkafka() {
 	cmd := b.kcat("-E", "-q", "-X", "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=200", "-X", "reconnect.backoff.max.ms=1000",
 		"-X", "session.timeout.ms=6000", "-X", "heartbeat.interval.ms=1000", "-X", "topic.metadata.refresh.interval.ms=5000",
-		"-G", librdkafkaGroup, faultTopic, verifiableTopic, copierOutput)
+		"-G", librdkafkaGroup, faultTopic, tieredLoadTopic, verifiableTopic, copierOutput)
 	b.startTool("kcat", cmd, kcatLines(func(topic string, r history.Record) { b.topics[topic].add(librdkafkaGroup, r) }))
 }
 
@@ -151,28 +187,55 @@ func (v *verifiableClients) restartConsumer() {
 		v.consumer.kill()
 	}
 	v.consumers++
-	v.consumer = v.startTool(fmt.Sprint("VerifiableConsumer", v.consumers), v.java(testenv.KafkaJars, "tools.VerifiableConsumer",
-		"--bootstrap-server", v.bootstrapServers(), "--topic", verifiableTopic, "--group-id", javaGroup, "--group-protocol", "consumer", "--verbose"), v.handle)
+	v.consumer = v.startTool(fmt.Sprint(javaGroup, v.consumers), v.consumerCommand(v.cluster, javaGroup), v.handle)
+}
+
+func (v *verifiableClients) consumerCommand(c *cluster, group string) *exec.Cmd {
+	return v.java(testenv.KafkaJars, "tools.VerifiableConsumer", "--bootstrap-server", c.bootstrapServers(), "--topic", verifiableTopic,
+		"--group-id", group, "--group-protocol", "consumer", "--reset-policy", "earliest", "--verbose")
+}
+
+// startReader has a new group read the topic from its beginning. Like any group, it must find the
+// records of the source's log at their offsets, and no other.
+func (v *verifiableClients) startReader(c *cluster, group string) {
+	v.topics[verifiableTopic].addSource(group)
+	v.startTool(group, v.consumerCommand(c, group), func(line string) error {
+		event, r, err := parseEvent(line)
+		if err == nil && event.Name == "record_data" {
+			v.topics[verifiableTopic].add(group, r)
+		}
+		return err
+	})
+}
+
+// A verifiableEvent is a line that VerifiableProducer or VerifiableConsumer prints.
+type verifiableEvent struct {
+	Name       string
+	Partition  int32
+	Offset     int64
+	Key, Value int64 `json:",string"`
+	Success    bool
+	Offsets    []struct{ Partition, Offset int64 }
+}
+
+// parseEvent returns an event and its record, whose value must equal its key.
+func parseEvent(line string) (event verifiableEvent, r history.Record, err error) {
+	if err := json.Unmarshal([]byte(line), &event); err != nil {
+		return event, r, fmt.Errorf("%q: %w", line, err)
+	}
+	r = history.Record{Partition: event.Partition, Offset: event.Offset, Key: event.Key}
+	if event.Key != event.Value {
+		err = fmt.Errorf("%+v has the value %d", r, event.Value)
+	}
+	return event, r, err
 }
 
 // handle takes an event of either tool. As in Kafka's verifiable_consumer.py, the consumer must not
 // read below an acknowledged commit.
 func (v *verifiableClients) handle(line string) error {
-	var event struct {
-		Name       string
-		Partition  int32
-		Offset     int64
-		Key, Value int64 `json:",string"`
-		Success    bool
-		Offsets    []struct{ Partition, Offset int64 }
-	}
-	if err := json.Unmarshal([]byte(line), &event); err != nil {
-		return fmt.Errorf("%q: %w", line, err)
-	}
-	r := history.Record{Partition: event.Partition, Offset: event.Offset, Key: event.Key}
-	switch {
-	case event.Key != event.Value:
-		return fmt.Errorf("%+v has the value %d", r, event.Value)
+	switch event, r, err := parseEvent(line); {
+	case err != nil:
+		return err
 	case event.Name == "producer_send_success":
 		v.topics[verifiableTopic].add(acknowledgements, r)
 	case event.Name == "record_data":
@@ -266,9 +329,12 @@ type streamsTest struct {
 	produced, restarts  int64 // valid after the tools have exited
 }
 
+// startStreams shortens the timeout of the admin client. While a node is off, a rebalance can wait
+// that long for end offsets (KAFKA-20673), and then goes on without them.
 func (b *batch) startStreams() *streamsTest {
 	s := &streamsTest{batch: b, config: b.properties("bootstrap.servers="+b.bootstrapServers(), "state.dir="+b.t.TempDir(),
-		"processing.guarantee=exactly_once_v2", "session.timeout.ms=10000", "default.dsl.store=in_memory")}
+		"processing.guarantee=exactly_once_v2", "session.timeout.ms=10000", "default.dsl.store=in_memory",
+		"admin.default.api.timeout.ms=5000", "admin.request.timeout.ms=5000")}
 	s.driver = b.startTool("EosTestDriver", s.command("run"), func(line string) (err error) {
 		if count, ok := strings.CutPrefix(line, "Producer closed: "); ok {
 			_, err = fmt.Sscan(count, &s.produced)

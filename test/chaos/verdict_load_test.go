@@ -17,13 +17,14 @@ import (
 
 const (
 	bulkRecordBytes = 20_000
-	bulkRate        = 6_000_000   // bytes a second
-	overloadBytes   = 150_000_000 // offered at once, on top of bulkRate
+	recordsPerTurn  = 2 * partitions // the load's two topics take turns
+	bulkRate        = 6_000_000      // bytes a second
+	overloadBytes   = 150_000_000    // offered at once, on top of bulkRate
 
-	// The disks are in memory, and all records stay on them for the judges.
+	// The disks are in memory. Half of the load stays on them, and half moves to the object store.
 	batchDiskSize  = "4g"
-	lastFaultBytes = 2_000_000_000 // no fault begins after this much load
-	maxLoadBytes   = 3_200_000_000 // leaves room for the journal and the other topics
+	lastFaultBytes = 5_000_000_000 // no fault begins after this much load
+	maxLoadBytes   = 6_000_000_000 // leaves room for the journal, the cache and the other topics
 )
 
 // A bulkLoad supplies the bytes, as Kafka's tools write only short numbers. It is an idempotent
@@ -55,10 +56,11 @@ func (l *bulkLoad) produce(ctx context.Context) {
 		for key*bulkRecordBytes > int64(time.Since(began).Seconds()*bulkRate)+l.extra.Load() && ctx.Err() == nil {
 			pause(ctx, 40*time.Millisecond)
 		}
-		record := &kgo.Record{Topic: faultTopic, Partition: int32(key % partitions), Key: strconv.AppendInt(nil, key, 10), Value: value}
+		topic := [...]string{faultTopic, tieredLoadTopic}[key/recordsPerTurn%2]
+		record := &kgo.Record{Topic: topic, Partition: int32(key % partitions), Key: strconv.AppendInt(nil, key, 10), Value: value}
 		l.producer.Produce(ctx, record, func(r *kgo.Record, err error) {
 			if err == nil {
-				l.topics[faultTopic].add(acknowledgements, history.Record{Partition: r.Partition, Offset: r.Offset, Key: key})
+				l.topics[topic].add(acknowledgements, history.Record{Partition: r.Partition, Offset: r.Offset, Key: key})
 				l.acknowledged.Add(1)
 			}
 		})

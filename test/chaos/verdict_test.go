@@ -4,10 +4,12 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -23,46 +25,59 @@ var (
 	tallyFlag   = flag.String("tally", "", "`file` to which TestVerdict appends its results")
 )
 
-// verdictSettings shorten the waits for an absent node and for a killed consumer.
+// verdictSettings shorten the waits for an absent node and for a killed consumer. Uploads and
+// retention must work in the seconds between two restarts, and the cache must fit on the disks.
 var verdictSettings = []string{
 	"ottla.leader.recovery.timeout.ms=5000",
-	"group.consumer.min.session.timeout.ms=6000", "group.consumer.session.timeout.ms=6000",
-	"group.consumer.min.heartbeat.interval.ms=1000", "group.consumer.heartbeat.interval.ms=1000",
+	"group.consumer.min.session.timeout.ms=3000", "group.consumer.session.timeout.ms=3000",
+	"group.consumer.min.heartbeat.interval.ms=500", "group.consumer.heartbeat.interval.ms=500",
+	"log.retention.check.interval.ms=2000", "remote.log.manager.task.interval.ms=2000",
+	"remote.log.index.file.cache.total.size.bytes=134217728",
 }
 
 // TestVerdict is one batch of `make verdict`. A cluster under load has power failures of all nodes
-// and faults of the menu, all within the fault model. The judges are the tools of Apache Kafka's
-// system tests, and librdkafka. Each must make progress after each fault.
+// and faults of the menu, all within the fault model. Half of its topics are tiered, and a second
+// cluster mirrors one. The judges are the tools of Apache Kafka's system tests, and librdkafka.
+// Each must make progress after each fault.
 func TestVerdict(t *testing.T) {
 	if *verdictFlag == "" {
 		t.Skip("runs only with -verdict")
 	}
-	b := &batch{rng: rand.New(rand.NewPCG(*seedFlag, 0)), counts: map[string]int64{}}
+	b := &batch{rng: rand.New(rand.NewPCG(*seedFlag, 0)), counts: map[string]int64{}, store: startObjectStore(t)}
 	b.cluster = startCluster(t, func(n *node) {
 		n.replaceDisk(*verdictFlag, batchDiskSize)
-		n.own = slices.Concat(settings, verdictSettings, []string{fmt.Sprint("ottla.acks.durable=", *durableFlag)})
+		n.own = slices.Concat(settings, verdictSettings, storeSettings, []string{fmt.Sprint("ottla.acks.durable=", *durableFlag)})
+	})
+	b.mirror = b.startSecondCluster(func(n *node) {
+		n.replaceDisk(*verdictFlag, "1g")
+		n.own = slices.Concat(settings, verdictSettings)
 	})
 	b.startJudges()
+	b.startMirror()
 	if b.awaitProgress(); t.Failed() {
 		return
 	}
 	b.ready.Store(true)
 	b.report(tally.Tally{})
+	t.Logf("%5.1fs all judges work", b.now().Seconds())
 	b.injectFaults()
 	b.finishJudges()
 	b.report(tally.Tally{Counts: b.counts})
-	t.Logf("%.1f MB/s; %v", tally.Tally{Counts: b.counts}.Rate(), b.counts)
-	b.compareReplicas(verifiableTopic)
+	t.Logf("%5.1fs %.1f MB/s; %v", b.now().Seconds(), tally.Tally{Counts: b.counts}.Rate(), b.counts)
+	b.compareReplicasOf(streamsInput, len(judgedTopics[streamsInput].replicas))
 }
 
 // A batch is a cluster with its load and its judges.
 type batch struct {
 	*cluster
+	mirror *cluster // of one node
+	store  *objectStore
 	rng    *rand.Rand
 	counts map[string]int64 // reported only after the judges have finished
 	ready  atomic.Bool      // all judges have worked; an earlier failure is one of the setup
 
 	topics     map[string]*transcript // not changed once tools run
+	onDisk     map[string][]int64     // by tiered topic, before the final reads; see awaitTiered
 	load       *bulkLoad
 	verifiable *verifiableClients
 	copier     *messageCopier
@@ -107,7 +122,7 @@ func (b *batch) expect(what string, check func(context.Context) error) {
 func (b *batch) injectFaults() {
 	kinds := slices.Concat(slices.Repeat([]string{tally.PowerFailures}, *cutsFlag), slices.Repeat([]string{tally.OtherFaults}, *othersFlag))
 	b.rng.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
-	menu, began, before := b.menu(), b.now(), b.load.bytes()
+	menu, began, before := append(b.menu(), b.store.faults()...), b.now(), b.load.bytes()
 	for i, kind := range kinds {
 		if b.t.Failed() || b.load.bytes() > lastFaultBytes {
 			break
@@ -137,7 +152,8 @@ func (b *batch) pauseUpTo(limit time.Duration) {
 }
 
 // failPower cuts the power of all nodes, and restores it in a random order. One time in five, two
-// nodes must serve before the third returns. Only durable acks promise that.
+// nodes must serve before the third returns. Only durable acks promise that. Every other time, the
+// mirror's node loses its power too. Otherwise it keeps all that it has read.
 func (b *batch) failPower() {
 	order, late := b.rng.Perm(nodes), b.counts[tally.PowerFailures]%5 == 1 && *durableFlag
 	b.t.Logf("%5.1fs power failure of all nodes", b.now().Seconds())
@@ -145,6 +161,10 @@ func (b *batch) failPower() {
 		n.tell(syscall.SIGKILL) // so that no node reacts to the end of a disk or of another node
 	}
 	b.cutAllPower()
+	if b.counts[tally.PowerFailures]%2 == 1 {
+		restore := b.mirror.nodes[0].losePower()
+		restore()
+	}
 	b.verifiable.restartConsumer()
 	for i, index := range order {
 		if late && i == nodes-1 {
@@ -170,6 +190,7 @@ func (b *batch) sufferOrdinary(menu []fault) {
 func (b *batch) awaitProgress() {
 	b.t.Helper()
 	var before map[string]int64
+	var slowest []string
 	b.expect("all clients make progress", func(ctx context.Context) error {
 		now, err := b.progress(ctx)
 		if err != nil {
@@ -185,10 +206,12 @@ func (b *batch) awaitProgress() {
 			}
 		}
 		if slices.Sort(stuck); len(stuck) > 0 {
+			slowest = stuck
 			return fmt.Errorf("none in %q", stuck)
 		}
 		return nil
 	})
+	b.t.Logf("%5.1fs the last to advance: %.120s", b.now().Seconds(), strings.Join(slowest, ", "))
 }
 
 // progress returns a number for each activity, which grows while that works. It always returns the
@@ -203,5 +226,9 @@ func (b *batch) progress(ctx context.Context) (map[string]int64, error) {
 	for _, topic := range b.topics {
 		topic.addProgress(all)
 	}
-	return all, err
+	mirrored, mirrorErr := b.mirror.mirroredEnds(ctx)
+	for p, end := range mirrored {
+		all[fmt.Sprint("mirror of partition ", p)] = end
+	}
+	return all, errors.Join(err, mirrorErr)
 }

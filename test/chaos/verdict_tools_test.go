@@ -140,19 +140,21 @@ func (b *batch) properties(lines ...string) string {
 	return path
 }
 
-func (b *batch) bootstrapServers() string {
+func (c *cluster) bootstrapServers() string {
 	var all []string
-	for _, n := range b.nodes {
+	for _, n := range c.nodes {
 		all = append(all, n.ip()+":9092")
 	}
 	return strings.Join(all, ",")
 }
 
-// The sources of the records in a transcript. Two are the ids of consumer groups.
+// The sources of the records in a transcript. All but the first are the ids of consumer groups.
 const (
 	acknowledgements = "acknowledgements"
 	javaGroup        = "VerifiableConsumer"
 	librdkafkaGroup  = "librdkafka"
+	finalGroup       = "VerifiableConsumer-final"  // starts after the last fault
+	mirrorGroup      = "VerifiableConsumer-mirror" // likewise, in the mirror's cluster
 )
 
 // A transcript collects the records of a topic that clients report.
@@ -164,12 +166,24 @@ type transcript struct {
 	next    map[string][]int64          // by source and partition: the offset after the last record
 }
 
-func newTranscript(topic string, partitions int, sources ...string) *transcript {
+func newTranscript(topic string, sources ...string) *transcript {
 	t := &transcript{topic: topic, records: map[string][]history.Record{}, next: map[string][]int64{}}
 	for _, source := range sources {
-		t.records[source], t.next[source] = nil, make([]int64, partitions)
+		t.addSource(source)
 	}
 	return t
+}
+
+func (t *transcript) addSource(source string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.records[source], t.next[source] = nil, make([]int64, len(judgedTopics[t.topic].replicas))
+}
+
+func (t *transcript) count(source string) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return int64(len(t.records[source]))
 }
 
 func (t *transcript) add(source string, r history.Record) {

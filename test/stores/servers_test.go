@@ -42,7 +42,7 @@ var servers = []struct {
 }
 
 func startVersitygw(t *testing.T) server {
-	program, err := testenv.GoProgram(t.Context(), "github.com/versity/versitygw/cmd/versitygw@v1.8.0")
+	program, err := testenv.Versitygw(t.Context())
 	must(t, err)
 	address := "127.0.0.1:" + freePorts(t, 1)[0]
 	daemon(t, program, "--port", address, "--access", accessKey, "--secret", secretKey, "--region", "eu-central-1", "--quiet",

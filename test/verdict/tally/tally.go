@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 )
 
@@ -27,6 +28,8 @@ const (
 	OtherFaults   = "other faults"
 	Overloads     = "faults under overload"
 	Lost          = "acknowledged records lost"
+	FromStore     = "records read from the store" // in the end, when no disk had them
+	FromMirror    = "records read from the mirror"
 	LoadBytes     = "load bytes" // acknowledged in LoadMillis
 	LoadMillis    = "load ms"    // from before the first fault to the recovery from the last
 )
@@ -35,17 +38,35 @@ const (
 type Tally struct {
 	Counts     map[string]int64 `json:"counts,omitempty"`
 	Violations []string         `json:"violations,omitempty"`
+	// SinceViolation has each kind of seed that has had a violation, and how many seeds of that
+	// kind have followed the last one.
+	SinceViolation map[string]int64 `json:"since_violation,omitempty"`
 }
 
-// Add adds the counts and violations of other to t.
+// Add adds a later tally to t.
 func (t *Tally) Add(other Tally) {
 	if t.Counts == nil {
 		t.Counts = map[string]int64{}
 	}
+	if t.SinceViolation == nil {
+		t.SinceViolation = map[string]int64{}
+	}
+	for kind := range t.SinceViolation {
+		t.SinceViolation[kind] += other.Counts[kind]
+	}
+	maps.Copy(t.SinceViolation, other.SinceViolation)
 	for name, n := range other.Counts {
 		t.Counts[name] += n
 	}
 	t.Violations = append(t.Violations, other.Violations...)
+}
+
+// Clean returns how many of the latest seeds of a kind have had no violation.
+func (t Tally) Clean(kind string) int64 {
+	if n, ok := t.SinceViolation[kind]; ok {
+		return n
+	}
+	return t.Counts[kind]
 }
 
 // Rate returns the load in MB/s, outages included, or 0 if none was measured.
