@@ -133,7 +133,7 @@ spec: ## spin exhausts the models of the replication protocol, and finds a count
 
 .PHONY: verdict
 verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that Kafka's tools judge; hours, in pieces of 45 minutes that resume. FOR=10m PARTS="xfs seeds" REPEAT=xfs SEEDS=2000: test/verdict/README.md
-	go run ./test/verdict -parts '$(PARTS)' -repeat '$(REPEAT)' $(if $(FOR),-for $(FOR)) $(if $(SEEDS),-seeds $(SEEDS)) $(if $(RESULTS),-results '$(RESULTS)')
+	go run ./test/verdict -parts '$(PARTS)' -repeat '$(REPEAT)' $(if $(FOR),-for $(FOR)) $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DRAW),-draw '$(DRAW)') $(if $(RESULTS),-results '$(RESULTS)')
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
 	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)

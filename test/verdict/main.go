@@ -3,7 +3,7 @@
 // Verdict is a finite test of the fault model's promises. `make verdict` runs it, as root and from
 // the root of the repository. README.md describes its use.
 //
-// The verdict has parts (parts.go), each with goals. A part runs in units of a few minutes
+// The verdict has parts (parts.go), each with goals. A part runs in units of some minutes
 // (run.go) until it meets them. Each unit's result is saved (results.go), so the next run resumes.
 //
 // The exit status is 0 if the selected parts have passed, 1 after a violation, 2 if they could not
@@ -31,7 +31,8 @@ var (
 	partsFlag   = flag.String("parts", "", "the `names` of the parts to run, separated by spaces; all by default")
 	repeatFlag  = flag.String("repeat", "", "the `names` of the parts that begin a new round")
 	seedsFlag   = flag.Int64("seeds", 0, "begin a new round of this many seeds")
-	batchFlag   = flag.Int64("batch", 5, "the most power failures in a batch, and the most other faults")
+	drawFlag    = flag.String("draw", "", "`flags` of the whole-system test for all seeds: -tiered, -mirror or both")
+	batchFlag   = flag.Int64("batch", 13, "the most power failures in a batch, and the most other faults")
 	resultsFlag = flag.String("results", committedResults, "the `file` of the results")
 )
 

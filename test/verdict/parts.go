@@ -14,6 +14,8 @@ import (
 const (
 	minRate      = 5 // MB/s; a slower batch of faults does not count
 	seedsPerUnit = 250
+	allSeeds     = 10_000
+	featureSeeds = 3000     // with tiered storage, and with mirrors
 	passes       = "passes" // counts the units of a part whose test has no tally
 )
 
@@ -31,6 +33,7 @@ type part struct {
 	pkg, tags string        // of the test
 	tallies   bool          // the test has the flags -seed and -tally
 	needs     time.Duration // no unit starts with less time left
+	nice      int           // is added to the niceness of the test's processes
 	// args returns the test's flags for a unit. missing is what each goal still lacks.
 	args func(missing map[string]int64) string
 }
@@ -49,27 +52,33 @@ var (
 	}
 	seedsPart = &part{
 		name: "seeds", repeatSeeds: 2000,
-		goals: []goal{{tally.Seeds, 10_000}, {tally.Usual, 5000}, {tally.Tiered, 1000}, {tally.Mirrors, 1000}, {tally.Tables, 1000}},
-		pkg:   "test/sim/system", tallies: true, needs: 10 * time.Second,
-		args: func(missing map[string]int64) string {
-			seeds := missing[tally.Seeds]
-			if seeds == 0 { // a kind is still short
-				seeds = seedsPerUnit
-			}
-			return fmt.Sprintf("-test.run=^TestSystem$ -all -seeds=%d", min(seeds, seedsPerUnit))
-		},
+		goals: []goal{{tally.Seeds, allSeeds}, {tally.Usual, 5000}, {tally.Tiered, featureSeeds}, {tally.Mirrors, featureSeeds}, {tally.Tables, 1000}},
+		pkg:   "test/sim/system", tallies: true, needs: 10 * time.Second, nice: 10, args: seedsArgs,
 	}
 
 	// The controls come first, as the batches prove nothing without them.
 	parts = []*part{specPart, controlPart("xfs"), controlPart("ext4"), faultsPart("xfs"), faultsPart("ext4"), seedsPart}
 )
 
-const batchArgs = "-test.run=^TestVerdict$ -test.timeout=20m -verdict="
+// seedsArgs draws only plans with a mirror whenever those are behind their share, as one plan in
+// ten has a mirror by itself. The other kinds reach their goals without help.
+func seedsArgs(missing map[string]int64) string {
+	seeds, draw := missing[tally.Seeds], *drawFlag
+	if missing[tally.Mirrors]*allSeeds > seeds*featureSeeds {
+		seeds, draw = missing[tally.Mirrors], draw+" -mirror"
+	}
+	if seeds == 0 { // another kind is still short
+		seeds = seedsPerUnit
+	}
+	return strings.TrimSpace(fmt.Sprintf("-test.run=^TestSystem$ -all -seeds=%d %s", min(seeds, seedsPerUnit), strings.TrimSpace(draw)))
+}
+
+const batchArgs = "-test.run=^TestVerdict$ -test.timeout=30m -verdict="
 
 func faultsPart(fileSystem string) *part {
 	return &part{
 		name: fileSystem, goals: []goal{{tally.PowerFailures, 100}, {tally.OtherFaults, 100}, {tally.Overloads, 50}},
-		pkg: "test/chaos", tags: "chaos", tallies: true, needs: 4 * time.Minute,
+		pkg: "test/chaos", tags: "chaos", tallies: true, needs: 10 * time.Minute,
 		args: func(missing map[string]int64) string {
 			size := func(count string) int64 { return min(max(missing[count], 1), *batchFlag) }
 			return fmt.Sprintf("%s%s -cuts=%d -others=%d", batchArgs, fileSystem, size(tally.PowerFailures), size(tally.OtherFaults))
@@ -80,6 +89,7 @@ func faultsPart(fileSystem string) *part {
 func controlPart(fileSystem string) *part {
 	p := faultsPart(fileSystem)
 	p.name, p.control, p.goals = "control-"+fileSystem, true, []goal{{tally.Lost, 1}}
+	p.needs = 4 * time.Minute
 	p.args = func(map[string]int64) string { return batchArgs + fileSystem + " -cuts=3 -others=0 -durable=false" }
 	return p
 }

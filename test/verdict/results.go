@@ -182,7 +182,12 @@ func (r results) printRows(w io.Writer, p *part) {
 	if total.Rate() > 0 && !p.control {
 		fmt.Fprintf(w, "%s\tMB/s, outages included\t%d\t%.1f\n", blank, minRate, total.Rate())
 	}
-	for _, count := range []string{tooSlow, tally.Abandoned} {
+	if p == seedsPart { // a feature needs no warning in the limitations once it has this many
+		for _, kind := range []string{tally.Tiered, tally.Mirrors} {
+			fmt.Fprintf(w, "%s\t%s, the latest clean in a row\t%d\t%d\n", blank, kind, featureSeeds, sum(r[p.name]...).Clean(kind))
+		}
+	}
+	for _, count := range []string{tally.FromStore, tally.FromMirror, tooSlow, tally.Abandoned} {
 		if n := total.Counts[count]; n > 0 {
 			fmt.Fprintf(w, "%s\t%s\t\t%d\n", blank, count, n)
 		}

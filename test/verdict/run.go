@@ -9,27 +9,75 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"ottla/test/verdict/tally"
 )
 
-// runParts runs units until the parts need no more or ctx ends, and saves each result.
+// runParts runs units until the parts need no more or ctx ends, and saves each result. A batch of
+// faults leaves about one core idle, so the seeds run beside the batches. The models run first and
+// alone: they would starve a seed, which then counts as hung.
 func runParts(ctx context.Context, all results, selected []*part) error {
 	if err := all.save(*resultsFlag); err != nil { // it may have new rounds
 		return err
 	}
+	r := &runner{all: all}
+	var models, batches, seeds []*part
 	for _, p := range selected {
-		if !all.due(p) {
+		switch p {
+		case specPart:
+			models = append(models, p)
+		case seedsPart:
+			seeds = append(seeds, p)
+		default:
+			batches = append(batches, p)
+		}
+	}
+	if err := r.runInTurn(ctx, models); err != nil {
+		return err
+	}
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() error { return r.runInTurn(ctx, batches) })
+	both.Go(func() error { return r.runInTurn(ctx, seeds) })
+	return both.Wait()
+}
+
+// A runner lets parts that run side by side share the results.
+type runner struct {
+	mu  sync.Mutex
+	all results
+}
+
+// next returns the flags of a part's next unit, and false if it needs none.
+func (r *runner) next(p *part) (args string, due bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return p.args(r.all.missing(p)), r.all.due(p)
+}
+
+func (r *runner) record(p *part, u unit) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.all.add(p, u)
+	return r.all.save(*resultsFlag)
+}
+
+func (r *runner) runInTurn(ctx context.Context, parts []*part) error {
+	for _, p := range parts {
+		if _, due := r.next(p); !due {
 			continue
 		}
 		if !hasTime(ctx, p) {
 			fmt.Printf("%s: not started, as a unit needs %v\n", p.name, p.needs)
 			continue
 		}
-		if err := runPart(ctx, all, p); err != nil {
+		if err := r.runPart(ctx, p); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
 	}
@@ -42,7 +90,7 @@ func hasTime(ctx context.Context, p *part) bool {
 }
 
 // runPart builds the part's test once, so that later edits do not change what its units run.
-func runPart(ctx context.Context, all results, p *part) error {
+func (r *runner) runPart(ctx context.Context, p *part) error {
 	commit, err := checkedOut()
 	if err != nil {
 		return err
@@ -56,8 +104,8 @@ func runPart(ctx context.Context, all results, p *part) error {
 	if out, err := command(ctx, "go", "test", "-c", "-o", binary, "-tags="+p.tags, "./"+p.pkg).CombinedOutput(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("build the test: %w\n%s", err, out)
 	}
-	for all.due(p) && hasTime(ctx, p) {
-		u := unit{Commit: commit, Args: p.args(all.missing(p))}
+	for args, due := r.next(p); due && hasTime(ctx, p); args, due = r.next(p) {
+		u := unit{Commit: commit, Args: args}
 		if err := u.run(ctx, p, binary); err != nil {
 			return err
 		}
@@ -66,8 +114,7 @@ func runPart(ctx context.Context, all results, p *part) error {
 			return nil
 		}
 		fmt.Printf("%s: %d violations in %d s\n", p.name, len(u.Violations), u.Seconds)
-		all.add(p, u)
-		if err := all.save(*resultsFlag); err != nil {
+		if err := r.record(p, u); err != nil {
 			return err
 		}
 	}
@@ -87,7 +134,7 @@ func (u *unit) run(ctx context.Context, p *part, binary string) error {
 	}
 	defer log.Close()
 	began, tallyPath := time.Now(), filepath.Join(dir, "tally")
-	cmd := command(ctx, binary, "-test.v")
+	cmd := command(ctx, "nice", "-n", strconv.Itoa(p.nice), binary, "-test.v")
 	if p.tallies {
 		// A seed takes more than a millisecond, so no two units share one.
 		u.Args += fmt.Sprint(" -seed=", began.UnixMilli())
@@ -124,7 +171,7 @@ func command(ctx context.Context, name string, args ...string) *exec.Cmd {
 // checkedOut names the commit of the source. The committed results take only committed source.
 func checkedOut() (string, error) {
 	name, nameErr := exec.Command("git", "rev-parse", "--short=10", "HEAD").Output()
-	changes, changesErr := exec.Command("git", "status", "--porcelain", "--", ":!*.md", ":!"+committedResults).Output()
+	changes, changesErr := exec.Command("git", "status", "--porcelain", "--", ":!*.md", ":!"+committedResults+"*").Output()
 	if err := errors.Join(nameErr, changesErr); err != nil {
 		return "", fmt.Errorf("ask git for the commit: %w", err)
 	}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -48,12 +49,16 @@ func TestFaultsStartOverAfterViolation(t *testing.T) {
 	expect(t, r, p, incomplete, true, half)
 	r.add(p, unitOf(half))
 	expect(t, r, p, passed, false, nil)
+	expectTable(t, r, "xfs passed 2 0 abc power failures of all nodes 100 100", "xfs, round 1, abc: a loss", "verdict: incomplete")
+}
 
+func expectTable(t *testing.T, r results, texts ...string) {
+	t.Helper()
 	var table strings.Builder
 	if err := r.print(&table); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"xfs passed 2 0 abc power failures of all nodes 100 100", "xfs, round 1, abc: a loss", "verdict: incomplete"} {
+	for _, want := range texts {
 		if !strings.Contains(strings.Join(strings.Fields(table.String()), " "), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &table)
 		}
@@ -62,7 +67,7 @@ func TestFaultsStartOverAfterViolation(t *testing.T) {
 
 func TestSeedsContinueAfterViolation(t *testing.T) {
 	r, p := results{}, seedsPart
-	r.add(p, unitOf(counts{tally.Seeds: 10_000, tally.Usual: 5100, tally.Tiered: 3000, tally.Mirrors: 990, tally.Tables: 1800}, "seed 7"))
+	r.add(p, unitOf(counts{tally.Seeds: 10_000, tally.Usual: 5100, tally.Tiered: 3000, tally.Mirrors: 2990, tally.Tables: 1800}, "seed 7"))
 	expect(t, r, p, failed, true, counts{tally.Mirrors: 10})
 	r.repeat(p, 2000)
 	r.add(p, unitOf(counts{tally.Seeds: 1990, tally.Mirrors: 200}))
@@ -72,6 +77,40 @@ func TestSeedsContinueAfterViolation(t *testing.T) {
 	}
 	r.add(p, unitOf(counts{tally.Seeds: 10}))
 	expect(t, r, p, passed, false, nil)
+}
+
+// TestSeedsMeetAllGoals runs the part on a test whose plans have the kinds in their usual shares.
+func TestSeedsMeetAllGoals(t *testing.T) {
+	r, p := results{}, seedsPart
+	for r.due(p) {
+		var n int64
+		args := p.args(r.missing(p))
+		if _, err := fmt.Sscanf(args, "-test.run=^TestSystem$ -all -seeds=%d", &n); err != nil {
+			t.Fatal(err)
+		}
+		c := counts{tally.Seeds: n, tally.Usual: n / 2, tally.Tiered: n * 4 / 10, tally.Mirrors: n / 10, tally.Tables: n / 6}
+		if strings.HasSuffix(args, " -mirror") {
+			c[tally.Usual], c[tally.Mirrors], c[tally.Tables] = n*6/10, n, 0
+		}
+		r.add(p, unitOf(c))
+	}
+	if got := sum(r[p.name]...).Counts; got[tally.Seeds] > allSeeds+seedsPerUnit || got[tally.Mirrors] > featureSeeds+seedsPerUnit {
+		t.Errorf("the goals took %v", got)
+	}
+}
+
+func TestCleanSeedsInARow(t *testing.T) {
+	tiered, both := counts{tally.Tiered: 1}, counts{tally.Tiered: 1, tally.Mirrors: 1}
+	var first tally.Tally
+	for _, seed := range []tally.Tally{{Counts: both}, {Counts: tiered, Violations: []string{"seed 2"}, SinceViolation: counts{tally.Tiered: 0}}, {Counts: both}} {
+		first.Add(seed)
+	}
+	r := results{}
+	r.add(seedsPart, unitOf(counts{tally.Tiered: 100, tally.Mirrors: 100}))
+	r.add(seedsPart, unit{Tally: first})
+	r.repeat(seedsPart, 2000)
+	r.add(seedsPart, unitOf(counts{tally.Tiered: 40, tally.Mirrors: 10}))
+	expectTable(t, r, "with tiered storage, the latest clean in a row 3000 41 ", "with mirrors, the latest clean in a row 3000 112 ")
 }
 
 func TestJudge(t *testing.T) {

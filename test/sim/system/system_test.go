@@ -131,7 +131,11 @@ func tallyOf(seed uint64, p plan, f *failure, trace string) tally.Tally {
 		}
 	}
 	if f != nil {
-		result.Violations = []string{fmt.Sprintf("seed %d: %s: %.300s", seed, f.kind, f.detail)}
+		result.Violations = []string{fmt.Sprintf("seed %d%s: %s: %.300s", seed, when(*mirrorFlag, " -mirror")+when(*tieredFlag, " -tiered"), f.kind, f.detail)}
+		result.SinceViolation = map[string]int64{}
+		for kind := range result.Counts {
+			result.SinceViolation[kind] = 0
+		}
 	}
 	return result
 }
