@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -131,6 +132,39 @@ func TestCorruptHeaderIsRestored(t *testing.T) {
 					l.abandon()
 				}
 			}
+		}
+	}
+}
+
+// A power failure may tear what follows a durable batch, and so take the neighbour that would
+// restore its corrupt base offset. The batch is then truncated. It never stays at a wrong offset.
+func TestCorruptOffsetBeforeTornWrite(t *testing.T) {
+	const flushed, batches, offsetByte = 3, 7, 7
+	for _, perSegment := range []int{flushed + 1, flushed + 2, batches} {
+		intact := newMem(t)
+		b, _ := batch(t, 1, 400, 1)
+		o := LogOptions{Config: patientConfig()}
+		o.Config.SegmentBytes, o.Config.IndexInterval = int64(perSegment*len(b)), 4096
+		l := open(t, intact, o)
+		for i := range batches {
+			if mustAppend(t, l, 1, 400, int64(i)); i+1 == flushed {
+				noError(t, l.Flush(flushed))
+			}
+		}
+		victim, want := storedBatches(t, intact, l)[flushed-1], batchesOf(t, l)
+		l.abandon()
+		for seed := range uint64(200) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			fsys := intact.Crash(0.6, rng)
+			corruptInPlace(t, fsys, victim.path, flipBit(8*int(victim.Pos+offsetByte)+rng.IntN(4)))
+			o.RecoveryPoint = flushed * rng.Int64N(2) // its checkpoint may lag
+			l := open(t, fsys, o)
+			for _, got := range batchesOf(t, l) {
+				if !slices.ContainsFunc(want, func(b []byte) bool { return bytes.Equal(b, got) }) {
+					t.Errorf("%d to a segment, seed %d: a batch is served at a wrong offset", perSegment, seed)
+				}
+			}
+			l.abandon()
 		}
 	}
 }

@@ -396,9 +396,15 @@ func (r *recovery) openActive(i int) (end int64, err error) {
 	}
 	if i == len(r.found)-1 { // the recovery point tells whether the last one has lost its end
 		o.Next, o.Missing, o.Lost = r.recorded, r.knownMissing, func(to int64) { r.lostTo = to }
-	} else {
+		o.TrustsGap = func(due int64, h *record.Header) bool {
+			return h.NextOffset() <= r.recorded || r.knownMissing(due, h.BaseOffset)
+		}
+	} else { // a crash may have taken its end too, and it then becomes the last one
 		next := r.found[i+1]
 		o.Next = next.Base
+		o.TrustsGap = func(due int64, h *record.Header) bool {
+			return h.NextOffset() <= max(r.point, r.cleaned) || r.knownMissing(due, h.BaseOffset) || r.mayBeCompacted(due, h.BaseOffset)
+		}
 		if o.After, err = next.FirstHeader(next.size); err != nil {
 			return 0, fmt.Errorf("read the first batch of a segment: %w", err)
 		}

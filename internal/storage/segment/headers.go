@@ -204,12 +204,13 @@ func (p *Pin) scanStart(pos int64) (start, due int64) {
 	return at, h.BaseOffset
 }
 
-// unconfirmedGap reports whether the batch at pos is the file's last, and follows a gap for which
-// there is no evidence. No neighbour can tell that gap from a corrupt base offset.
-func (r *scanner) unconfirmedGap(h *record.Header, pos, due int64) bool {
-	if r.missing == nil || h.BaseOffset == due || r.end-pos-int64(h.Size()) >= record.HeaderSize || h.NextOffset() <= r.endsAt || r.missing(due, h.BaseOffset) {
-		return false
+// confirmsOffset reports whether the file has evidence for the base offset of the batch at pos,
+// which follows a gap: an anchor, or a next header that leaves room for the batch. A crash may have
+// torn that header, or taken it with the rest of the segment.
+func (r *scanner) confirmsOffset(h *record.Header, pos int64) (bool, error) {
+	if _, anchored := r.anchors.baseOf(pos, h.CRC); anchored {
+		return true, nil
 	}
-	_, anchored := r.anchors.baseOf(pos, h.CRC)
-	return !anchored
+	next, ok, err := r.header(pos + int64(h.Size()))
+	return ok && next.BaseOffset >= h.NextOffset(), err
 }

@@ -33,9 +33,12 @@ type Recovery struct {
 	// point. It is 0 if none is known.
 	Next int64
 	// Missing is set for a log's last segment, and reports whether offsets [from, to) are known to
-	// be missing. A last batch after a gap that nothing confirms is cut, as its base offset may be
-	// corrupt.
+	// be missing.
 	Missing func(from, to int64) bool
+	// TrustsGap, if set, reports whether the log can explain the gap between offset due and a
+	// batch. Otherwise an anchor or the next batch has to confirm the batch's base offset. If
+	// neither does, it may be corrupt, and the segment is cut there.
+	TrustsGap func(due int64, h *record.Header) bool
 	// Before and After are the batches on either side of the segment, by which its leader epochs
 	// are checked; nil if not known.
 	Before, After *record.Header
@@ -96,7 +99,7 @@ func Recover(r Recovery) (a *Active, end int64, damage []Damage, err error) {
 			}
 			if size < r.Size {
 				r.Size, r.Missing = size, func(int64, int64) bool { return true } // the first pass has judged all gaps
-				r.Before = nil
+				r.Before, r.TrustsGap = nil, nil
 				a.Drop()
 				continue
 			}
@@ -172,10 +175,14 @@ func (a *Active) check(r *Recovery, w *rewriter, pos, due int64) (bad []corrupti
 	}
 	for pos < r.Size {
 		h, damage, err := a.nextRestored(sc, pos, due)
+		confirmed := true
+		if err == nil && damage == nil && len(bad) == 0 && h.BaseOffset > due && r.TrustsGap != nil {
+			confirmed, err = sc.confirmsOffset(&h, pos)
+		}
 		switch {
 		case err != nil:
 			return nil, 0, 0, err
-		case damage == nil && len(bad) == 0 && sc.unconfirmedGap(&h, pos, due):
+		case !confirmed && !r.TrustsGap(due, &h):
 			return nil, pos, due, nil
 		case damage == nil:
 			if pos == 0 {
