@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -116,9 +117,8 @@ func (r *reading) segment(i int) (Slice, error) {
 	out, head, err := r.slice(p)
 	for range checkRetries {
 		if headerDamaged(err) { // it hides the batches after it
-			whole := Slice{pin: p, log: r.l, segments: r.segments, class: r.class}
-			_, err = whole.verify(0, s.Size(), integrity.Read)
-		} else if err != nil || out.pin == nil {
+			_, err = out.verify(0, s.Size(), integrity.Read)
+		} else if err != nil && err != io.EOF {
 			break
 		} else if from := p.FirstUnverified(head.from, head.to); from < head.to {
 			err = out.verifyHead(from, head.to)
@@ -129,7 +129,7 @@ func (r *reading) segment(i int) (Slice, error) {
 			out, head, err = r.slice(p)
 		}
 	}
-	if err == io.EOF || err == nil && out.pin == nil {
+	if err == io.EOF {
 		p.Release()
 		return Slice{}, nil
 	}
@@ -142,7 +142,7 @@ func (r *reading) segment(i int) (Slice, error) {
 }
 
 // A head is the bytes [from, to) of a segment that show a slice to begin with the right batch, and
-// that batch to be intact.
+// that batch to be intact. If the segment has no such batch, they show that.
 type head struct{ from, to int64 }
 
 // headerDamaged reports whether err says that a search met a damaged header, of which nothing was
@@ -159,19 +159,20 @@ func headerDamaged(err error) bool {
 // in what is left of it.
 const checkRetries = 4
 
-// slice finds what there is to read in the pinned segment, as far as is known to be intact.
+// slice finds what there is to read in the pinned segment, as far as is known to be intact. The
+// error is io.EOF if there is no batch. After an error the Slice is empty, and can still verify.
 func (r *reading) slice(p *segment.Pin) (Slice, head, error) {
-	s := p.Segment()
+	s, out := p.Segment(), Slice{pin: p, log: r.l, segments: r.segments, class: r.class}
 	limit, err := r.limit(p)
 	if err != nil || limit == 0 {
-		return Slice{}, head{}, err
+		return out, head{}, cmp.Or(err, io.EOF)
 	}
 	if err := s.CorruptAt(max(r.from, s.Base)); err != nil { // from may lie in a gap before the segment
-		return Slice{}, head{}, err
+		return out, head{}, err
 	}
 	first, pos, size, err := r.locate(p, limit)
-	if err != nil {
-		return Slice{}, head{}, err
+	if err != nil { // a corrupt length may have led the search to the end
+		return out, head{min(p.SearchStart(r.from), limit), limit}, err
 	}
 	n := min(int64(r.maxBytes), s.IntactUpTo(pos, limit)-pos)
 	if n < size { // part of a batch is of no use
@@ -181,13 +182,14 @@ func (r *reading) slice(p *segment.Pin) (Slice, head, error) {
 		}
 	}
 	if n, err = p.Readable(pos, n, size); err != nil {
-		return Slice{}, head{}, err
+		return out, head{}, err
 	}
 	h := head{pos, pos + size}
 	if first > r.from { // a corrupt length may have led the search past the batch
 		h.from = min(pos, p.SearchStart(r.from))
 	}
-	return Slice{pin: p, log: r.l, segments: r.segments, class: r.class, pos: pos, size: int(max(0, n)), FirstOffset: first}, h, nil
+	out.pos, out.size, out.FirstOffset = pos, int(max(0, n)), first
+	return out, h, nil
 }
 
 // limit returns the size of what may be read of the segment: up to upTo, and never beyond end.

@@ -140,6 +140,48 @@ func TestBytesFromDiskAreVerified(t *testing.T) {
 	}
 }
 
+// A corrupt length that ends a batch at the end of its segment hides the batches after it. A reader
+// of those must not pass over them.
+func TestCorruptLengthHidesLastBatch(t *testing.T) {
+	const batchBytes, lengthByte = 256, 10 // the second lowest of the length
+	for _, sealed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b, _ := batch(t, 1, 100, 1)
+			l := newColdLog(t, 4, 100+batchBytes-len(b), sealed)
+			if size := l.stored[0].Size; size != batchBytes {
+				t.Fatalf("a batch has %d bytes", size)
+			}
+			if sealed {
+				mustAppend(t, l.Log, 1, 10, 1)
+			}
+			noError(t, l.Flush(l.End().Offset))
+			l.flip(1, lengthByte, 2) // it seems to have two batches more
+			s, err := l.Read(2, 1<<20, l.End(), true)
+			defer s.Release()
+			if err != nil || s.FirstOffset != 2 || !l.Integrity().Lacks(1, 2) {
+				t.Errorf("sealed=%t: a read at 2 begins at %d, error %v; the ranges are %+v", sealed, s.FirstOffset, err, l.Integrity().Ranges)
+			}
+		})
+	}
+}
+
+// Pages are evicted one by one, so the bytes from the disk may begin within a base offset.
+func TestUnverifiedBytesBeginInHeader(t *testing.T) {
+	const offsetByte = 7
+	synctest.Test(t, func(t *testing.T) {
+		l := newColdLog(t, 6, 5000, true) // each batch but the first is in the index
+		victim := l.stored[3]
+		overwrite(t, l.fsys, victim.path, victim.Pos+offsetByte, 1)
+		s, err := l.Read(0, 1<<20, l.End(), true)
+		noError(t, err)
+		defer s.Release()
+		s.pin.Segment().MarkUnverified(victim.Pos+offsetByte, l.Size())
+		if got, err := sendAll(&s); err != nil || !bytes.Equal(got, l.written) {
+			t.Errorf("the reader gets other bytes than were written, error %v", err)
+		}
+	})
+}
+
 // A batch that is evicted between a read and its response is verified too. The response keeps its
 // size. If the batch is the first, the response cannot be sent.
 func TestEvictedBeforeResponse(t *testing.T) {

@@ -188,10 +188,11 @@ func (p *Pin) RestoreHeaders(from, to int64) bool {
 	return r.restored
 }
 
-// scanStart returns the position and the offset of an indexed batch before byte pos, or those of
-// the segment's start. A scan from there has seen the predecessor of the batch at pos.
+// scanStart returns the position and the offset of an indexed batch whose header ends before byte
+// pos, or those of the segment's start. A scan from there has seen the predecessor of each header
+// with bytes from pos on.
 func (p *Pin) scanStart(pos int64) (start, due int64) {
-	m, err := p.floor(byPos, pos-1)
+	m, err := p.floor(byPos, pos-record.HeaderSize)
 	if err != nil || m.pos <= 0 {
 		return 0, p.s.Base
 	}
