@@ -209,20 +209,15 @@ func (c *committer) commit(lane *commitLane) *group {
 // assemble fills the batch of g with its due logs, and returns those for which it has no room. A
 // log that the journal cannot take has its own files synced instead.
 func (c *committer) assemble(g *group) (rest []dueLog) {
-	j, err := c.open()
-	if err != nil {
-		_ = c.d.health.judge(err)
-	} else if g.batch == nil {
-		g.batch = j.NewBatch()
-	}
 	now := time.Now()
 	for i, due := range g.due {
 		l := due.log
-		if err != nil || !l.dir.gate.enter() {
+		if !l.dir.gate.enter() {
 			c.d.flusher.bypass(l)
 			continue
 		}
 		e, end, ok := l.unjournaled()
+		ok = ok && c.ensureBatch(g)
 		if ok && !g.batch.Fits(e) && len(g.logs) > 0 {
 			l.dir.gate.leave()
 			return g.due[i:]
@@ -236,6 +231,20 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 		g.logs, g.ends = append(g.logs, l), append(g.ends, end)
 	}
 	return nil
+}
+
+// ensureBatch gives g a batch, and reports whether it could. It may open the journal, which empties
+// it. So an open log must have entered the commit: the directory closes its logs first.
+func (c *committer) ensureBatch(g *group) bool {
+	if g.batch != nil {
+		return true
+	}
+	j, err := c.open()
+	if c.d.health.judge(err) != nil {
+		return false
+	}
+	g.batch = j.NewBatch()
+	return true
 }
 
 // begin begins the commit of an assembled group.

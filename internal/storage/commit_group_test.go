@@ -68,3 +68,37 @@ func TestCommitGroupWithFewDescriptors(t *testing.T) {
 		closeClean(t, d)
 	})
 }
+
+// A caller that makes its own commit is none of the directory's workers, and may come after Close.
+// It must not open the journal again: that empties it, and it has acknowledged records.
+func TestCommitAfterClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newMem(t)
+		d := loaded(t, DirOptions{FS: fsys})
+		var g CommitGroup
+		l := appendToGroup(t, d, &g, 1)[0]
+		noError(t, l.Flush(1))
+		appendAwaited := func() {
+			b, h := batch(t, 1, 10, 1)
+			_, err := l.AppendAsLeader(b, h, LeaderAppend{Awaited: true, Group: &g})
+			noError(t, err)
+		}
+		appendAwaited()
+		g.Start()
+		wantDurable(t, []*Log{l}, 2)
+
+		appendAwaited()
+		c := g.schedule() // Commit, step by step
+		if c == nil || !c.prompt.join(g.due...) {
+			t.Fatal("the caller makes no commit")
+		}
+		noError(t, d.Close(t.Context(), 1, false))
+		c.commitOnce(&c.prompt)
+
+		d = loaded(t, DirOptions{FS: fsys.Crash(0, nil)})
+		if end := d.Logs()[0].End().Offset; end != 2 {
+			t.Errorf("after a power failure the log ends at %d, want 2", end)
+		}
+		closeClean(t, d)
+	})
+}
