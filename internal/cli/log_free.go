@@ -93,7 +93,7 @@ func (a *app) chooseToFree(freer *storage.Freer, path string, segments int) ([]s
 		return nil, err
 	}
 	if len(found) < segments {
-		a.note("%s has %s that can be deleted: the active segment and segments above the high watermark are kept", freer.Partition, humanize.Plural(len(found), "segment"))
+		a.note("%s has %s that can be deleted: the active segment and segments above the high watermark or the last producer snapshot are kept", freer.Partition, humanize.Plural(len(found), "segment"))
 	}
 	if len(found) > 0 {
 		a.note("this replica of %s loses the records at offsets %d to %d, regardless of retention; they survive only on other replicas or in remote storage",

@@ -32,7 +32,7 @@ func TestLogFree(t *testing.T) {
 		{[]string{dir, "--yes"}, 0, "deleted " + deleted[0] + "\ndeleted " + deleted[1] + "\n", ""},
 		{[]string{dir, "--yes"}, 0, "", "no files are pending deletion"},
 		{[]string{partition, "--segments", "5", "--dry-run"}, 0, "", "loses the records at offsets 0 to 2"},
-		{[]string{partition, "--segments", "5", "--yes"}, 0, "deleted " + first + "\n", "the active segment and segments above the high watermark are kept"},
+		{[]string{partition, "--segments", "5", "--yes"}, 0, "deleted " + first + "\n", "the active segment and segments above the high watermark or the last producer snapshot are kept"},
 		{[]string{partition, "--segments", "5", "--yes"}, 0, "", "has 0 segments"},
 	} {
 		code, stdout, stderr := run(t, "", append([]string{"log", "free"}, x.args...)...)

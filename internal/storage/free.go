@@ -85,7 +85,8 @@ func (f *Freer) sizes(dir string) (map[string]int64, error) {
 }
 
 // OldestSegments lists the first segments of f.Partition, up to n of them. As for retention, they
-// are below the high watermark. The last segment stays, since it says where the log ends.
+// are below the high watermark. The last segment stays, since it says where the log ends. So do
+// those after the last producer snapshot, from which a start learns of open transactions.
 func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 	tp := *f.Partition
 	if strings.HasPrefix(tp.Topic, "__") {
@@ -96,13 +97,15 @@ func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var bases []int64
+	var bases, snapshots []int64
 	for name := range sizes {
 		if strings.HasSuffix(name, swapSuffix) {
 			return nil, fmt.Errorf("a compaction of %s was interrupted, and the next start has to finish it: choose another partition", tp)
 		}
 		if base, suffix, ok := segment.ParseName(name); ok && suffix == segment.LogSuffix {
 			bases = append(bases, base)
+		} else if ok && suffix == snapshotSuffix {
+			snapshots = append(snapshots, base)
 		}
 	}
 	slices.Sort(bases)
@@ -110,7 +113,8 @@ func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := 0; i < min(n, len(bases)-1) && bases[i+1] <= hw[tp]; i++ {
+	upTo := min(hw[tp], f.lastIntactSnapshot(dir, snapshots))
+	for i := 0; i < min(n, len(bases)-1) && bases[i+1] <= upTo; i++ {
 		files := segment.Files{Dir: dir, Base: bases[i]}
 		s := Freeable{Path: files.Path(segment.LogSuffix), From: bases[i], To: bases[i+1]}
 		for _, suffix := range segment.Suffixes {
@@ -119,6 +123,17 @@ func (f *Freer) OldestSegments(n int) (found []Freeable, err error) {
 		found = append(found, s)
 	}
 	return found, nil
+}
+
+// lastIntactSnapshot returns the highest of the offsets whose producer snapshot in dir can be read,
+// or 0.
+func (f *Freer) lastIntactSnapshot(dir string, offsets []int64) int64 {
+	for _, offset := range slices.Backward(slices.Sorted(slices.Values(offsets))) {
+		if _, err := ReadProducerFile(f.fs, segment.Files{Dir: dir, Base: offset}.Path(snapshotSuffix)); err == nil {
+			return offset
+		}
+	}
+	return 0
 }
 
 // Remove removes something that was listed. Segments must be removed in their order, so that an

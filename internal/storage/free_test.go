@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/segment"
 )
 
 // TestOldestSegments: only sealed segments below the high watermark are offered, and none of an
@@ -47,6 +48,39 @@ func TestOldestSegments(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A full disk or a crash may have left the newest segments without a producer snapshot. A start
+// then reads them to learn of open transactions, so they stay.
+func TestFreeKeepsOpenTransaction(t *testing.T) {
+	for _, corrupt := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newListedLog(t, newMem(t), patientConfig())
+			l.ok(l.sealIf(func(*segment.Active) bool { return true })) // within its last transaction
+			l.d.SetHighWatermarks(func() map[topicpartition.ByName]int64 { return map[topicpartition.ByName]int64{l.tp: listedEnd} })
+			closeClean(t, l.d)
+			if path := l.producers.snapshotPath(listedEnd); corrupt {
+				corruptInPlace(t, l.mem, path, flipBit(100))
+			} else {
+				l.ok(l.mem.Remove(path))
+			}
+
+			f, err := OpenFreer(l.mem, l.path)
+			l.ok(err)
+			found, err := f.OldestSegments(100)
+			l.ok(err)
+			for _, s := range found {
+				l.ok(f.Remove(s))
+			}
+			l.ok(f.Close())
+
+			l.d = loaded(t, dirOptions(l.mem))
+			l.Log = l.d.Logs()[0]
+			if first, ok := l.producers.FirstUnstable(listedEnd); !ok || first.Offset != listedEnd-1 || len(found) != listedEnd/3-1 {
+				t.Errorf("corrupt=%t: %d segments are removed, and the first open transaction is at %+v, %t", corrupt, len(found), first, ok)
+			}
+		})
+	}
 }
 
 // TestMetadataKeepsItsReserve: internal topics do not take the last quarter of the reserve.
