@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -134,6 +135,7 @@ func TestLostSegmentsAreFoundAndRepaired(t *testing.T) {
 
 // A crash finds a lost segment above the recovery point. The batches around it show their own
 // leader epochs, whatever the checkpoint lacks, and the checkpoint shows those of the lost ones.
+// If it lacks those too, the repair supplies them.
 func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 	const lostTo = 9 // the end of the third segment
 	for _, c := range []struct {
@@ -141,12 +143,14 @@ func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 		epochs  []int32 // of the batches, three in each segment
 		savedTo int64   // the disk has no space for the epochs that begin from this offset on
 		lost    int64   // the segments from this offset up to lostTo are lost
+		unsaved bool    // an epoch that begins in them is not in the checkpoint
 	}{
-		{"one batch of an unsaved epoch is before it", []int32{1, 1, 1, 1, 1, 2, 2, 2, 2, 2}, 5, 6},
-		{"an unsaved epoch ends in an earlier segment", []int32{1, 2, 2, 3, 3, 3, 3, 3, 3, 3}, 1, 6},
-		{"an epoch begins in it", []int32{1, 1, 1, 1, 1, 1, 1, 2, 2, 2}, 10, 6},
-		{"the last epochs begin in it, and no batch follows", []int32{1, 1, 1, 1, 1, 1, 1, 2, 3}, 9, 6},
-		{"an epoch begins in each of two", []int32{1, 1, 1, 1, 2, 2, 2, 3, 3, 3}, 10, 3},
+		{"one batch of an unsaved epoch is before it", []int32{1, 1, 1, 1, 1, 2, 2, 2, 2, 2}, 5, 6, false},
+		{"an unsaved epoch ends in an earlier segment", []int32{1, 2, 2, 3, 3, 3, 3, 3, 3, 3}, 1, 6, false},
+		{"an epoch begins in it", []int32{1, 1, 1, 1, 1, 1, 1, 2, 2, 2}, 10, 6, false},
+		{"the last epochs begin in it, and no batch follows", []int32{1, 1, 1, 1, 1, 1, 1, 2, 3}, 9, 6, false},
+		{"an epoch begins in each of two", []int32{1, 1, 1, 1, 2, 2, 2, 3, 3, 3}, 10, 3, false},
+		{"an unsaved epoch begins in each of two", []int32{1, 1, 1, 1, 2, 2, 2, 3, 3, 3}, 4, 3, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			fsys := newMem(t)
@@ -167,6 +171,7 @@ func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 			_, err := l.maintain(time.Now()) // lists the sealed segments
 			l.ok(err)
 			want := l.epochs.get()
+			l.batches = batchesOf(t, l.Log)
 
 			crashed := fsys.Crash(1, nil)
 			o.FS = crashed
@@ -180,7 +185,7 @@ func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 				restarted := loaded(t, o)
 				l.Log = restarted.Logs()[0]
 				l.wantMissing(when, offsetRange(c.lost, lostTo)...)
-				if got := l.epochs.get(); !slices.Equal(got, want) {
+				if got := l.epochs.get(); !slices.Equal(got, want) && !c.unsaved {
 					t.Errorf("%s the leader epochs are %v, want %v", when, got, want)
 				}
 				for offset := range c.lost {
@@ -191,6 +196,18 @@ func TestLeaderEpochsAroundLostSegment(t *testing.T) {
 					}
 				}
 				l.ok(restarted.Close(t.Context(), 1, false))
+			}
+
+			crashed.Inject(nil)
+			restarted := loaded(t, o)
+			defer closeClean(t, restarted)
+			l.Log = restarted.Logs()[0]
+			l.ok(l.Flush(l.End().Offset))
+			for base := c.lost; base < lostTo; base += 3 {
+				l.ok(l.repair(base))
+			}
+			if got := l.epochs.get(); !slices.Equal(got, want) || !slices.EqualFunc(batchesOf(t, l.Log), l.batches, bytes.Equal) {
+				t.Errorf("after the repair the batches differ, or the leader epochs are %v, want %v", got, want)
 			}
 		})
 	}
