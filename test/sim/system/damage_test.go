@@ -161,6 +161,9 @@ func corrupt(r *run, s step) {
 			bit = digitFlip(data[at], rng)
 		}
 		data[at] ^= bit
+		if s.text("file") == "header" && !m.addSegmentDamage(segmentDamage{path: name, at: at, flippedTo: data[at]}) {
+			return ""
+		}
 		r.history.update(func() { r.history.flipped = append(r.history.flipped, fileOf(m.id, name)) })
 		edit(m.disk, name, func(f vfs.File) error {
 			_, err := f.WriteAt(data, 0)
@@ -225,11 +228,40 @@ func shortenLog(m *machine, topic string, rng *rand.Rand) string {
 	}
 	segments = segments[max(0, len(segments)-1-rng.IntN(3)):]
 	size := rng.Int64N(segments[0].size)
+	if !m.addSegmentDamage(segmentDamage{path: segments[0].path, at: int(size), shortened: true}) {
+		return ""
+	}
 	edit(m.disk, segments[0].path, func(f vfs.File) error { return f.Truncate(size) })
 	for _, later := range segments[1:] {
 		edit(m.disk, later.path, func(f vfs.File) error { return f.Truncate(0) })
 	}
 	return fmt.Sprintf("the log ends at byte %d of %s", size, segments[0].path)
+}
+
+// A segmentDamage has shortened a .log file to a byte, or has flipped that byte of a batch's
+// header.
+type segmentDamage struct {
+	path      string
+	at        int
+	shortened bool
+	flippedTo byte
+}
+
+// addSegmentDamage notes damage that is about to be done, and reports whether it may be. The fault
+// model allows one piece of corruption on a disk, and the budget allows any number on one node,
+// with this exception: a segment is not shortened and has a corrupt header at the same time. The
+// base offset of its last batch would have no neighbour. The machine's lock is held.
+func (m *machine) addSegmentDamage(d segmentDamage) bool {
+	data, err := vfs.ReadFile(m.disk, d.path)
+	must(err)
+	for _, old := range m.segmentDamage {
+		remains := old.shortened && len(data) == old.at || !old.shortened && old.at < d.at && data[old.at] == old.flippedTo
+		if old.path == d.path && old.shortened != d.shortened && remains {
+			return false
+		}
+	}
+	m.segmentDamage = append(m.segmentDamage, d)
+	return true
 }
 
 // losePartition removes the directory of partition 0 of a topic.

@@ -54,6 +54,8 @@ type machine struct {
 	off      bool     // the run is over
 	// stoppedCleanly is set if the last process has shut down without an error.
 	stoppedCleanly bool
+	// segmentDamage is all that steps have done so far, repaired or not.
+	segmentDamage []segmentDamage
 	// reversedDirs has log.dirs list the directory of the metadata log last.
 	reversedDirs bool
 }
