@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -180,6 +181,35 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 	return v.noteVoting()
 }
 
+// adoptChange applies an entry that changes the members before raft has committed it here, if
+// another controller already has the resulting membership, which proves the commit.
+//
+// Raft changes the members when an entry is applied, and only a leader passes the commit index on.
+// If the leader fails in between, the controller with the longest log may still go by the old
+// voters, of which no majority is left. The one that knows the new voters cannot win against it.
+func (v *Voter) adoptChange() error {
+	index := v.newer.changed
+	if index <= max(v.state.changed, v.applied.index) || index > v.raft.last {
+		return nil
+	}
+	e, err := v.entry(index)
+	if err != nil || e.GetType() == pb.EntryNormal { // a later leader has replaced it elsewhere
+		return err
+	}
+	change, m, joins, _, err := memberChange(e)
+	if err != nil {
+		return err
+	}
+	next := v.state.membership.after(index, change.GetChanges()[0].GetType(), m, joins)
+	if !bytes.Equal(next.append(nil), v.newer.append(nil)) {
+		return nil
+	}
+	if err := v.dropTransfer(); err != nil { // its snapshot may have older members
+		return err
+	}
+	return v.changeMembers(e)
+}
+
 // memberChange decodes a raft entry that changes the members: whom, whether it joins the voters,
 // and the batch that the entry adds to the metadata log, if any.
 func memberChange(e *pb.Entry) (change *pb.ConfChangeV2, m member, joins bool, batch []byte, err error) {
@@ -197,6 +227,9 @@ func memberChange(e *pb.Entry) (change *pb.ConfChangeV2, m member, joins bool, b
 // greet has the leader take in another voter that said hello: as a learner if it is no member, or
 // at its new address. joins says that the other wants to vote.
 func (v *Voter) greet(m member, joins bool) error {
+	if known, ok := v.state.find(m.raftID()); ok && known != m {
+		return nil // raft would take the two for one; the welcome stops the other
+	}
 	if !v.state.contains(m) || joins && !slices.Contains(v.state.joining, m) && !slices.Contains(v.state.voters, m) {
 		return v.proposeMember(pb.ConfChangeAddLearnerNode, m, joins)
 	}

@@ -344,11 +344,16 @@ func (v *Voter) tick() error {
 	} else if v.unheard++; v.unheard%ticksPerElection == 0 {
 		v.sayHello()
 	}
-	v.tickTransfers()
+	if err := v.tickTransfers(); err != nil {
+		return err
+	}
 	v.noteSilence()
 	v.greetMissing()
 	v.probeContacts()
 	v.checkStall()
+	if v.unheard >= ticksPerElection {
+		return v.adoptChange()
+	}
 	return v.tendLearners()
 }
 

@@ -274,6 +274,10 @@ func (v *Voter) welcome(m *message) error {
 		}
 		return v.belongTo(group, "joined the metadata quorum")
 	}
+	if other, ok := group.find(v.self.raftID()); ok {
+		return fmt.Errorf("controller %d has the directory id %s as well: one directory was copied to two nodes. To join as a new controller: %s",
+			other.nodeID, other.directory, v.startAsNew())
+	}
 	if !v.stranger {
 		v.stranger = true
 		v.o.Logger.Info("the metadata quorum does not know this controller, which asks to follow it", "nodeId", v.self.nodeID, "directory", v.self.directory)

@@ -112,7 +112,10 @@ func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) e
 		v.state.term, v.state.vote = v.leastTerm, 0
 	}
 	v.applied = v.state.mark
-	return v.showRecovered()
+	if err := v.showRecovered(); err != nil {
+		return errors.Join(err, log.Close())
+	}
+	return nil
 }
 
 func (v *Voter) openRaft(log *storage.Log) (err error) {

@@ -187,20 +187,27 @@ func (v *Voter) install(s *pb.Snapshot) error {
 	return v.log.beginBehind(id)
 }
 
-// tickTransfers asks again for pieces that did not come. It tells raft about followers that have
-// stopped asking.
-func (v *Voter) tickTransfers() {
-	if t := v.incoming; t != nil {
-		if t.idle++; t.idle%ticksPerElection == 0 {
-			v.askForChunk()
-		}
-	}
+// tickTransfers tells raft about followers that have stopped asking. It asks again for pieces that
+// did not come, unless another leader has meanwhile sent the entries that the checkpoint covers.
+func (v *Voter) tickTransfers() error {
 	for id, idle := range v.outgoing {
 		if v.outgoing[id]++; idle >= transferTicks {
 			delete(v.outgoing, id)
 			v.node.ReportSnapshot(id, raft.SnapshotFailure)
 		}
 	}
+	t := v.incoming
+	if t == nil {
+		return nil
+	}
+	if t.idle++; t.idle%ticksPerElection != 0 {
+		return nil
+	}
+	if t.message.GetSnapshot().GetMetadata().GetIndex() <= v.applied.index {
+		return v.dropTransfer()
+	}
+	v.askForChunk()
+	return nil
 }
 
 func ignoreNotExist(err error) error {

@@ -139,6 +139,12 @@ var mutants = []mutant{
 		new: " {",
 	},
 	{
+		name: "only a leader tells of a committed change of the voters", file: "internal/quorum/driver.go",
+		old:  "if v.unheard >= ticksPerElection {",
+		new:  "if v.unheard < 0 {",
+		test: "TestPromotionOverLossyLinks",
+	},
+	{
 		name: "a controller is ready before the others reach it", file: "internal/quorum/readiness.go",
 		old: "v.contacts.onlyOutbound(others); len(nodes) > 0 {",
 		new: "v.contacts.onlyOutbound(others); false {",
