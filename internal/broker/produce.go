@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/hosting"
 	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -227,9 +228,12 @@ func (p *producing) topic(t *kmsg.ProduceRequestTopic) (*metadata.Topic, error) 
 // appendPartition checks and appends one partition's batch. over is false if the
 // answer must wait for it.
 func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition) (over bool, err error) {
-	part, err := p.hosted(topic, in.Partition)
+	part, err := hosting.Locate(p.broker.Replicas, topic, in.Partition)
 	if err != nil {
 		return true, err
+	}
+	if !part.IsLeader() { // the client may already know that the leader is here
+		p.releaseAndAwait(part)
 	}
 	settings := part.Config()
 	rules := settings.Produce
@@ -246,8 +250,7 @@ func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceReque
 	options := replica.AppendOptions{LeaderEpoch: -1, Acks: p.req.Acks, Now: rules.Now, Group: &p.group, Joined: p.joined[part].joining}
 	a, err := part.Append(v.Batch, v.Header, options)
 	if errors.Is(err, replica.ErrHandingOver) || errors.Is(err, replica.ErrOpening) { // led by another broker soon, or open in another directory
-		p.group.Release()
-		p.awaitReady(part)
+		p.releaseAndAwait(part)
 		a, err = part.Append(v.Batch, v.Header, options) // its error names the new leader
 	}
 	if err != nil {
@@ -266,6 +269,13 @@ func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceReque
 		_, err = w.Done()
 	}
 	return w.over, err
+}
+
+// releaseAndAwait waits until a replica is ready. The request's earlier appends are synced and
+// replicated meanwhile.
+func (p *producing) releaseAndAwait(part *replica.Partition) {
+	p.group.Release()
+	p.awaitReady(part)
 }
 
 // refuse fills a partition's answer with an error: its code and text, the bad records, and the
