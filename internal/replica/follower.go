@@ -61,14 +61,10 @@ func stillEnds(log *storage.Log, told fetcher.Position) bool {
 	return told.Offset == log.End().Offset && told.LastEpoch == log.Epochs().Latest()
 }
 
-// AppendAsFollower appends what the leader of the given epoch sent, and takes over its high
-// watermark and log start offset. Errors are those of [storage.Log.AppendAsFollower],
-// *LeaderEpochError if the leadership is another by now, ErrOpening and *OfflineError.
-func (p *Partition) AppendAsFollower(epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
-	return p.appendAsFollower(nil, epoch, batches, leaderHW, leaderLogStart)
-}
-
-// appendAsFollower is AppendAsFollower as part of a group, which may be nil.
+// appendAsFollower appends what the leader of the given epoch sent, and takes over its high
+// watermark and log start offset. group may be nil. Errors are those of
+// [storage.Log.AppendAsFollower], *LeaderEpochError if the leadership is another by now, ErrOpening
+// and *OfflineError.
 func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()

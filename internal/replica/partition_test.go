@@ -130,7 +130,7 @@ func TestFollowing(t *testing.T) {
 		b, _ := batch(1, values...)
 		record.SetBaseOffset(b, base)
 		record.SetLeaderEpoch(b, epoch)
-		return p.AppendAsFollower(epoch, b, base, 0)
+		return p.appendAsFollower(nil, epoch, b, base, 0)
 	}
 	f.ok(send(0, 0, "a"))
 	f.ok(send(0, 1, "b"))
@@ -163,7 +163,7 @@ func TestFollowing(t *testing.T) {
 		t.Errorf("truncated to %d, want 2", to)
 	}
 	f.ok(send(1, 2, "d"))
-	f.ok(p.AppendAsFollower(1, nil, 3, 1))
+	f.ok(p.appendAsFollower(nil, 1, nil, 3, 1))
 	if start, hw := p.LogStartOffset(), p.HighWatermark(); start != 1 || hw != 3 {
 		t.Errorf("log start %d, high watermark %d; want the leader's 1 and 3", start, hw)
 	}

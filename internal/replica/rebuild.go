@@ -89,7 +89,7 @@ func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) st
 
 // admit decides whether a follower may append the records of a response, and prepares its log for
 // them. It returns errFetchAgain if not; it may have emptied the log then. Other errors are those
-// of AppendAsFollower.
+// of appendAsFollower.
 func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64, leader protocol.FetchCompaction) error {
 	p.following <- struct{}{}
 	defer func() { <-p.following }()

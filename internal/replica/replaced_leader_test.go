@@ -22,7 +22,7 @@ func TestAnswerOfReplacedLeader(t *testing.T) {
 			follower := newFixture(t, vfs.NewMem(), nil, "/d")
 			follower.apply(topic(topicA, "a"), partition(topicA, 2, 1, []int32{1, 2}, []int32{1, 2}))
 			p := follower.ready(topicA)
-			follower.ok(p.AppendAsFollower(1, sent, 0, 0))
+			follower.ok(p.appendAsFollower(nil, 1, sent, 0, 0))
 			if end := p.LogEndOffset(); end != 1 {
 				t.Errorf("the follower's log ends at %d, want 1: what comes next is of another leader", end)
 			}
@@ -54,7 +54,7 @@ func sendWhileReplaced(t *testing.T, epoch int32) []byte {
 		b, _ := batch(1000, value)
 		record.SetBaseOffset(b, int64(offset))
 		record.SetLeaderEpoch(b, epoch)
-		f.ok(p.AppendAsFollower(2, b, 0, 0))
+		f.ok(p.appendAsFollower(nil, 2, b, 0, 0))
 	}
 	_, err = answer.Slice.SendRange(&sent, half, half)
 	f.ok(err)

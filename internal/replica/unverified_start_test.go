@@ -55,7 +55,7 @@ func TestLeaderSettlesAFollowersUnverifiedStart(t *testing.T) {
 		if from, _ := p.position(1, true); from.LogStart != 7 {
 			t.Errorf("the follower reports %d", from.LogStart)
 		}
-		if err := p.AppendAsFollower(1, nil, 10, leaderStart); err != nil || p.LogStartOffset() != leaderStart || log.VerifiedStart() != leaderStart {
+		if err := p.appendAsFollower(nil, 1, nil, 10, leaderStart); err != nil || p.LogStartOffset() != leaderStart || log.VerifiedStart() != leaderStart {
 			t.Errorf("the leader starts at %d, the follower at %d, verified %d; %v", leaderStart, p.LogStartOffset(), log.VerifiedStart(), err)
 		}
 	}
