@@ -75,12 +75,13 @@ inline readMetadata() {
   seenEpoch[me] = (leader == NOBODY -> 0 : epoch)
 }
 
-inline fetchFrom(l) {
+// sent is the high watermark of the response. One without records may leave it for later.
+inline fetchFrom(l, sent) {
   if
   :: matches(me, l) ->
     reported(l, me) = (on(FollowersSynced) -> synced[me] : leo[me]);
     when(leo[me] < leo[l], append(me, at(l, leo[me])));
-    hw[me] = max(hw[me], (on(FollowerReadsBounded) -> min(hw[l], leo[me]) : leo[me]));
+    hw[me] = max(hw[me], (on(FollowerReadsBounded) -> min(sent, leo[me]) : leo[me]));
     promise(me, hw[me])
   :: else ->
     dropLast(me);
@@ -125,8 +126,10 @@ active [3] proctype broker() {
     }
   :: d_step { has(leading, me) && leo[me] < RECORDS -> append(me, seenEpoch[me]) }
   :: d_step { synced[me] < leo[me] -> synced[me]++ }
-  :: d_step { follows(me, peer1) -> fetchFrom(peer1) }
-  :: d_step { follows(me, peer2) -> fetchFrom(peer2) }
+  :: d_step { follows(me, peer1) -> fetchFrom(peer1, hw[peer1]) }
+  :: d_step { follows(me, peer2) -> fetchFrom(peer2, hw[peer2]) }
+  :: d_step { follows(me, peer1) && leo[me] == leo[peer1] -> fetchFrom(peer1, 0) }
+  :: d_step { follows(me, peer2) && leo[me] == leo[peer2] -> fetchFrom(peer2, 0) }
   :: d_step {
       mayAdvance ->
       hw[me]++;
