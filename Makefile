@@ -1,6 +1,6 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop ecosystem registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-sick bench-registry bench-mirror performance replay spec
+.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop ecosystem registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-mirror performance replay spec
 
 help: ## lists the targets
 	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
@@ -183,14 +183,8 @@ generated: ## runs go generate, and fails if that changes a file
 	go generate ./...; \
 	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
-bench: ## beside Apache Kafka, alternating in one run, as root; about 90 minutes, in pieces of 45 that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, TRIALS, BYTES, WARM, QUICK=1: test/bench/plan.go
+bench: ## beside Apache Kafka, alternating in one run, as root; about an hour, in pieces of 45 minutes that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, ONLY, BASELINE, QUICK=1: test/bench/README.md
 	go run ./test/bench
-
-bench-sick: ## the same for the faults of a sick node; over three hours in such pieces. TRIALS=10
-	go run ./test/bench -workloads sick
-
-bench-registry: build ## the schema registry beside Apicurio's, its start with 100,000 versions, and what checking ids costs a producer; a few minutes. QUICK=1 only checks that it works
-	go run ./test/bench/registry $(if $(QUICK),-quick)
 
 bench-mirror: build ## a mirror beside MirrorMaker 2: a backlog, the same at a round trip of 100 ms, the lag, and a failover; some minutes, as root. PARTS="backlog distant lag failover" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/mirror $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)

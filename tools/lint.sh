@@ -16,7 +16,7 @@ set -euo pipefail
 version=2.12.2
 baseline=8107e4bf
 everywhere=govet,staticcheck,unused
-standalone="deploy/tools test/bench/nats"
+standalone=deploy/tools
 passed=d5ffe4a5
 
 cd "$(dirname "$0")/.."

@@ -33,15 +33,16 @@ func TestChoose(t *testing.T) {
 		want  []string // in the plan's order, each once
 	}{
 		{"small bulk", []string{"bulk", "small"}},
-		{"lifecycle meta small", []string{"small", "meta", "conns", "crash"}},
+		{"lifecycle meta small", []string{"start", "small", "meta", "conns", "crash"}},
 		{"all", names(plan)},
+		{"day-xfs/shipper start", []string{"start", "day-xfs"}},
 	} {
 		got, err := choose(test.names)
 		if diff := cmp.Diff(test.want, names(got)); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", test.names, err, diff)
 		}
 	}
-	for _, wrong := range []string{"", "bulk bulky"} {
+	for _, wrong := range []string{"", "bulk bulky", "day-xfs/night"} {
 		if got, err := choose(wrong); err == nil {
 			t.Errorf("%q is taken for %v", wrong, names(got))
 		}
@@ -51,6 +52,39 @@ func TestChoose(t *testing.T) {
 			if !slices.Contains(names(plan), m) {
 				t.Errorf("the set %s has %s, which is no workload", name, m)
 			}
+		}
+	}
+}
+
+func TestChooseSteps(t *testing.T) {
+	for names, want := range map[string]string{
+		"day-xfs/shipper day-xfs/alone":          "day-xfs/alone day-xfs/shipper",
+		"day-xfs/compaction":                     "day-xfs/backfill day-xfs/compaction",
+		"day-replicated/catch-up":                "day-replicated/backfill day-replicated/catch-up",
+		"day-replicated/catch-up day-replicated": "day-replicated/alone day-replicated/backfill day-replicated/catch-up",
+	} {
+		chosen, err := choose(names)
+		if err != nil || len(chosen) != 1 {
+			t.Fatalf("%s: %d workloads, %v", names, len(chosen), err)
+		}
+		if got := strings.Join(chosen[0].stepNames(), " "); got != want {
+			t.Errorf("%s: the steps are %s, want %s", names, got, want)
+		}
+	}
+}
+
+// Only the whole published run may replace the published figures.
+func TestOnlyThePublishedRunIsPublished(t *testing.T) {
+	for _, name := range []string{"QUICK", "RESUME", "WORKLOADS", "BYTES", "WARM", "ROUNDS", "ONLY", "BASELINE"} {
+		t.Setenv(name, "")
+	}
+	for args, want := range map[string]bool{
+		"": true, "-resume": true, "-render": true, "-baseline /bin/sh": true,
+		"-quick": false, "-rounds 1": false, "-workloads start": false, "-only ottla": false, "-ottla /bin/sh": false,
+		"-bytes 1GiB": false, "-partitions 10": false, "-syncing-floor": false, "-docs elsewhere": false,
+	} {
+		if o, err := parseOptions(strings.Fields(args)); err != nil || (o.docs == published) != want {
+			t.Errorf("%q writes to %s, %v", args, o.docs, err)
 		}
 	}
 }
@@ -134,8 +168,8 @@ func TestWorkload(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %s %s of %s in %s %s", l.Text["round"], l.Broker, l.Workload, l.Of, l.Run, l.Error))
 	}
 	want := []string{
-		"1 apache start of crash in now ", "1 apache crash/restart of crash in now ", "1 ottla start of crash in now ", "1 ottla crash/restart of crash in now ",
-		"2 apache start of crash in now ", "2 apache crash/restart of crash in now ", "2 ottla start of crash in now ", "2 ottla crash/restart of crash in now ",
+		"1 apache crash/start of crash in now ", "1 apache crash/restart of crash in now ", "1 ottla crash/start of crash in now ", "1 ottla crash/restart of crash in now ",
+		"2 apache crash/start of crash in now ", "2 apache crash/restart of crash in now ", "2 ottla crash/start of crash in now ", "2 ottla crash/restart of crash in now ",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("lines (-want +got):\n%s", diff)
@@ -146,6 +180,19 @@ func TestWorkload(t *testing.T) {
 	}
 	if left, err := os.ReadDir(r.work); err != nil || len(left) > 0 {
 		t.Errorf("data is left: %v, %v", left, err)
+	}
+}
+
+// The workload start has nothing to run, and only it files the figures of an empty node.
+func TestStart(t *testing.T) {
+	r, _ := testRunner(t)
+	chosen, err := choose(report.Start)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, err := r.workload(t.Context(), chosen[0], fakes)
+	if n := lines.Stat(report.Ottla, report.Start, "records").N; err != nil || n != r.rounds {
+		t.Errorf("%d starts of ottla, %v, want %d", n, err, r.rounds)
 	}
 }
 
@@ -199,15 +246,15 @@ func TestBrokenOff(t *testing.T) {
 	}
 }
 
-// TestFile writes the document for lines of two runs into an empty folder.
+// TestFile writes the document for one run after another. The later one replaces the earlier.
 func TestFile(t *testing.T) {
 	docs := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(docs, "performance"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	r, _ := testRunner(t)
-	for _, speed := range []float64{100, 200} {
-		line := r.line(map[string]any{"run": "now", "broker": report.Ottla, "workload": "bulk", "of": "bulk", "mb_s": speed, "p50_ms": 1.0})
+	for _, memory := range []float64{100, 200} {
+		line := r.line(map[string]any{"run": "now", "broker": report.Ottla, "workload": report.Start, "of": report.Start, "rss_mb": memory})
 		if err := file(docs, report.Results{line}); err != nil {
 			t.Fatal(err)
 		}
@@ -228,14 +275,14 @@ func TestParties(t *testing.T) {
 		w    workload
 		want string
 	}{
-		{workload{}, "apache [], ottla []"},
-		{workload{own: true}, "ottla []"},
-		{workload{nodes: 3}, "apache [], ottla []"},
-		{workload{nodes: 3, cached: true}, "apache [], ottla [], ottla-cached [ottla.acks.durable=false]"},
+		{workload{}, "apache [], ottla [], baseline []"},
+		{workload{own: true}, "ottla [], baseline []"},
+		{workload{nodes: 3}, "apache [], ottla [], baseline []"},
+		{workload{nodes: 3, cached: true}, "apache [], ottla [], ottla-cached [ottla.acks.durable=false], baseline []"},
 		{workload{alone: func(*session) {}}, ""},
 	} {
 		var got []string
-		for _, p := range c.w.parties([]party{{name: report.Apache}, {name: report.Ottla}}) {
+		for _, p := range c.w.parties([]party{{name: report.Apache}, {name: report.Ottla}, {name: report.Baseline}}) {
 			got = append(got, fmt.Sprint(p.name, " ", p.settings))
 		}
 		if all := strings.Join(got, ", "); all != c.want {

@@ -28,7 +28,7 @@ func (s *session) beside() {
 	for _, c := range []struct {
 		suffix  string
 		command []string
-	}{{"", append([]string{s.binary, "beside", "--console", s.console, "--"}, job...)}, {"/plain", job}} {
+	}{{"", append([]string{s.cluster[0].binary, "beside", "--console", s.console, "--"}, job...)}, {"/plain", job}} {
 		folder := filepath.Join(s.disk.volumes[0].mountPoint, "job", c.suffix)
 		if err := writeLogFiles(folder, 2*runtime.NumCPU(), int(40e6*s.fraction)); err != nil {
 			s.fail(c.suffix, "job", err)

@@ -26,6 +26,9 @@ const (
 	leadSeconds, besideSeconds, heavySeconds = 2, 6, 10
 	// shipperRate is the MB a second of a log shipper.
 	shipperRate = 80
+	// The records a second of the small producer, on one node and on three. Three nodes also have
+	// slower volumes: on two cores the latency would otherwise be that of waiting for a core.
+	smallRate, smallReplicatedRate = 1000, 200
 )
 
 // daySettings let compaction and uploads begin as soon as they are switched on.
@@ -37,48 +40,71 @@ func (s *session) daySettings() []string {
 		"ottla.remote.url=file://" + filepath.Join(s.work, s.name, "store")}
 }
 
-// day is the workload of one node.
-func (s *session) day() {
-	s.warmKeyed()
-	s.undisturbed(func() { s.besideSmall("/alone", 1000, nil) })
-	segments := map[string]string{"segment.bytes": strconv.Itoa(report.DaySegmentMiB << 20)}
-	s.createTopic("logs", 16, segments)
-	logs := []string{"-topic", "logs", "-partitions", "16", "-conns", "4"}
-	seconds := s.scaled(heavySeconds * report.VolumeMBs / shipperRate) // enough for the readers
-	shipper := s.runs("produce", append(logs, "-acks", "1", "-rate", strconv.Itoa(shipperRate), "-time", s.duration(seconds))...)
-	s.undisturbed(func() { s.besideSmall("/shipper", 1000, shipper) })
-	s.evict("logs")
-	s.besideSmall("/readers", 1000, s.runs("fetch", append(logs, "-drop")...))
-	if s.name != report.Apache { // its backfill ends in the page cache, so the two would not do the same work
-		s.backgroundWork()
+// day has the steps of one node.
+var day = []step{
+	{name: "alone", run: func(s *session) { s.undisturbed(func() { s.besideSmall("/alone", smallRate, nil) }) }},
+	{name: "shipper", run: func(s *session) {
+		s.createTopic("logs", 16, map[string]string{"segment.bytes": daySegmentBytes})
+		seconds := s.scaled(heavySeconds * report.VolumeMBs / shipperRate) // enough for the readers
+		shipper := s.onLogs("produce", "-acks", "1", "-rate", strconv.Itoa(shipperRate), "-time", s.duration(seconds))
+		s.undisturbed(func() { s.besideSmall("/shipper", smallRate, shipper) })
+	}},
+	{name: "readers", needs: "shipper", run: func(s *session) {
+		s.evict("logs")
+		s.besideSmall("/readers", smallRate, s.onLogs("fetch", "-drop"))
+	}},
+	{name: "backfill", run: withoutApache(func(s *session) {
+		s.createTopic("history", 16, map[string]string{"cleanup.policy": "compact", "segment.bytes": daySegmentBytes, "min.cleanable.dirty.ratio": "1"})
+		s.besideSmall("/backfill", smallRate, s.backfill(16, 4, "-keyed"))
+	})},
+	{name: "uploads", needs: "shipper", run: withoutApache(func(s *session) {
+		s.evict("logs")
+		s.besideSmall("/uploads", smallRate, s.alters("logs", "remote.storage.enable", "true"))
+		s.awaitIdleVolume()
+	})},
+	{name: "compaction", needs: "backfill", run: withoutApache(func(s *session) {
+		s.evict("history")
+		s.besideSmall("/compaction", smallRate, s.alters("history", "min.cleanable.dirty.ratio", "0.01"))
+		s.awaitIdleVolume()
+	})},
+	{name: "keyed", run: func(s *session) { s.keyed("/keyed", 1000, 5000, s.checkpoints) }},
+	{name: "one-producer", run: func(s *session) {
+		one := []string{"-topic", "one", "-records", "16", "-idempotent"}
+		s.warmUp(func() { s.quiet("produce", append(one, "-bytes", s.share(100e6))...) })
+		s.measure("/one-producer", "produce", append(one, "-bytes", s.share(250e6))...)
+	}},
+}
+
+var daySegmentBytes = strconv.Itoa(report.DaySegmentMiB << 20)
+
+// withoutApache skips a step for Apache Kafka. Its backfill ends in the page cache, so the two
+// brokers would not do the same work.
+func withoutApache(run func(*session)) func(*session) {
+	return func(s *session) {
+		if s.name != report.Apache {
+			run(s)
+		}
 	}
-	s.keyed("/keyed", 1000, 5000, s.checkpoints)
-	one := []string{"-topic", "one", "-records", "16", "-idempotent"}
-	s.warmUp(func() { s.quiet("produce", append(one, "-bytes", s.share(100e6))...) })
-	s.measure("/one-producer", "produce", append(one, "-bytes", s.share(250e6))...)
 }
 
-// backgroundWork measures the small producer beside a backfill, uploads and compaction.
-func (s *session) backgroundWork() {
-	s.createTopic("history", 16, map[string]string{"cleanup.policy": "compact", "segment.bytes": strconv.Itoa(report.DaySegmentMiB << 20), "min.cleanable.dirty.ratio": "1"})
-	s.besideSmall("/backfill", 1000, s.backfill(16, 4, "-keyed"))
-	s.evict("logs")
-	s.besideSmall("/uploads", 1000, s.alters("logs", "remote.storage.enable", "true"))
-	s.awaitIdleVolume()
-	s.evict("history")
-	s.besideSmall("/compaction", 1000, s.alters("history", "min.cleanable.dirty.ratio", "0.01"))
-	s.awaitIdleVolume()
+// onLogs returns heavy work that is a command of the load generator on the shipper's topic.
+func (s *session) onLogs(command string, flags ...string) func() error {
+	return s.runs(command, append(flags, "-topic", "logs", "-partitions", "16", "-conns", "4")...)
 }
 
-// replicatedDay is the workload of three nodes. Their volumes and the small producer are slower
-// than one node's: on two cores the latency would otherwise be that of waiting for a core.
-func (s *session) replicatedDay() {
-	const rate = 200
-	s.besideSmall("/alone", rate, nil)
-	s.quiet("produce", "-topic", "history", "-partitions", "12", "-conns", "6", "-replicas", "3", "-bytes", "1000000")
-	s.besideSmall("/backfill", rate, s.backfill(12, 6))
-	s.add("/evictions", map[string]any{"cmd": "evictions", "evictions": float64(s.cluster.countLogged(evictionLine))})
+// replicatedDay has the steps of three nodes.
+var replicatedDay = []step{
+	{name: "alone", run: func(s *session) { s.besideSmall("/alone", smallReplicatedRate, nil) }},
+	{name: "backfill", run: func(s *session) {
+		s.quiet("produce", "-topic", "history", "-partitions", "12", "-conns", "6", "-replicas", "3", "-bytes", "1000000")
+		s.besideSmall("/backfill", smallReplicatedRate, s.backfill(12, 6))
+		s.addEvictions("")
+	}},
+	{name: "catch-up", needs: "backfill", run: (*session).catchUp},
+}
 
+// catchUp measures the small producer while the last node copies the backfill again.
+func (s *session) catchUp() {
 	const last = 2
 	s.evict("history")
 	s.cluster[last:].stop(false)
@@ -90,9 +116,14 @@ func (s *session) replicatedDay() {
 		s.fail("/catch-up", "empty", err)
 		return
 	}
-	s.besideSmall("/catch-up", rate, func() error { return nil })
+	s.besideSmall("/catch-up", smallReplicatedRate, nil)
 	s.awaitIdleVolume()
-	s.add("/catch-up/evictions", map[string]any{"cmd": "evictions", "evictions": float64(s.cluster.countLogged(evictionLine))})
+	s.addEvictions("/catch-up")
+}
+
+// addEvictions files the evictions and demotions since the cluster's start.
+func (s *session) addEvictions(suffix string) {
+	s.add(suffix+"/evictions", map[string]any{"cmd": "evictions", "evictions": float64(s.cluster.countLogged(evictionLine))})
 }
 
 // evictionLine matches what ottla logs when it evicts a follower from ISRs or demotes a broker.

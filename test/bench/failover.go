@@ -18,7 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A fault is what happens to one node of three while a client writes to a partition.
+// A fault ends one node of three while a client writes to a partition. sick.go has the faults that
+// a node survives.
 type fault struct {
 	name     string
 	signal   syscall.Signal
@@ -31,7 +32,6 @@ var faults = []fault{
 	{name: "kill-follower", signal: syscall.SIGKILL},
 	{name: "stop-leader", signal: syscall.SIGTERM, leads: true},
 	{name: "kill-leader-and-controller", signal: syscall.SIGKILL, leads: true, controls: true},
-	{name: "hang-leader", signal: syscall.SIGSTOP, leads: true},
 }
 
 // cast returns the nodes that have the partition, the leader first, and the one that is struck. It
@@ -47,18 +47,16 @@ func (f fault) cast(controller int32) (replicas []int32, struck int32) {
 	return []int32{one, other, controller}, other
 }
 
-// failover files, for each time that a fault is tried, how long a client got no acknowledgement,
+// failover files, for each fault, how long a client got no acknowledgement,
 // and how long the node took after its restart until all replicas were in sync.
 func (s *session) failover() {
 	for _, f := range faults {
-		for i := range s.strikes {
-			values, err := s.strike(f, fmt.Sprint(f.name, "-", i))
-			if err != nil {
-				s.fail("/"+f.name, "failover", err)
-				return // the cluster may not be whole
-			}
-			s.add("/"+f.name, values)
+		values, err := s.strike(f, f.name)
+		if err != nil {
+			s.fail("/"+f.name, "failover", err)
+			return // the cluster may not be whole
 		}
+		s.add("/"+f.name, values)
 	}
 }
 
@@ -114,29 +112,20 @@ func (s *session) strike(f fault, topic string) (map[string]any, error) {
 		return nil, fmt.Errorf("after the fault: %w", err)
 	}
 	_, gap, _ := p.seen()
-	values := map[string]any{"cmd": "failover", "gap_s": gap.Seconds()}
 
-	if f.signal == syscall.SIGSTOP {
-		if err := node.process.Process.Signal(syscall.SIGCONT); err != nil {
-			return nil, err
-		}
-		err = await(ctx, witness, whole)
-	} else {
-		select {
-		case <-node.exited:
-		case <-ctx.Done():
-			return nil, fmt.Errorf("node %d does not end: %w", struck, ctx.Err())
-		}
-		again := time.Now()
-		if err := s.revive(int(struck) - 1); err != nil {
-			return nil, err
-		}
-		err = await(ctx, witness, whole)
-		values["in_sync_s"] = time.Since(again).Seconds()
+	select {
+	case <-node.exited:
+	case <-ctx.Done():
+		return nil, fmt.Errorf("node %d does not end: %w", struck, ctx.Err())
 	}
-	if err != nil {
+	again := time.Now()
+	if err := s.revive(int(struck) - 1); err != nil {
+		return nil, err
+	}
+	if err := await(ctx, witness, whole); err != nil {
 		return nil, fmt.Errorf("after the restart: %w", err)
 	}
+	values := map[string]any{"cmd": "failover", "gap_s": gap.Seconds(), "in_sync_s": time.Since(again).Seconds()}
 	p.end()
 	flushed := client.Flush(ctx)
 	acknowledged, _, err := p.seen()

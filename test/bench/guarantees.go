@@ -36,7 +36,6 @@ func (s *session) variants() []variant {
 type guaranteeLoad struct {
 	name       string
 	partitions int
-	probe      bool // the probe can take it
 	// run files the figures of a topic under a suffix. part is 1, or less during the warm-up.
 	run func(s *session, suffix, topic string, part float64)
 }
@@ -44,12 +43,12 @@ type guaranteeLoad struct {
 var guaranteeLoads = []guaranteeLoad{
 	{name: "java", partitions: 1, run: func(s *session, suffix, topic string, part float64) {
 		s.producerPerformance(suffix, topic, "all", part)
-		if part == 1 && (s.name == report.Apache || s.name == report.Ottla) {
+		if part == 1 && s.name != report.Syncing && s.name != report.Cached {
 			s.sync()
 			s.producerPerformance(suffix+"-acks-1", topic, "1", part)
 		}
 	}},
-	{name: "bulk16", partitions: 16, probe: true, run: func(s *session, suffix, topic string, part float64) {
+	{name: "bulk16", partitions: 16, run: func(s *session, suffix, topic string, part float64) {
 		if s.name == report.Syncing {
 			part /= 4 // it takes about as long as the others then, and no cache hides its rate
 		}
@@ -68,9 +67,9 @@ var promptDeletion = []string{"log.segment.delete.delay.ms=200", "log.initial.ta
 // process for all rounds, and idles while another one is measured.
 func (s *session) guarantees() {
 	var brokers []*session
-	parties := s.selected(apache, ottla(s.binary))
+	parties := s.brokers()
 	if i := slices.IndexFunc(parties, func(p party) bool { return p.name == report.Ottla }); i >= 0 {
-		parties = append(parties, parties[i].notDurable(), s.probe())
+		parties = append(parties, parties[i].notDurable())
 	}
 	for _, p := range parties {
 		b := &session{runner: s.runner, ctx: s.ctx, w: s.w, round: 1}
@@ -123,7 +122,7 @@ func (s *session) warmGuarantees() {
 
 // eachVariant runs a part of a load on each variant of the session's broker.
 func (s *session) eachVariant(l guaranteeLoad, part float64) {
-	if s.stillCompiling || s.client() && !l.probe {
+	if s.stillCompiling {
 		return
 	}
 	party := s.name
@@ -146,9 +145,6 @@ func (s *session) createTopics(l guaranteeLoad) {
 // deleteTopics deletes a load's topics of the round before, and waits until their files are gone.
 // The disk then needs space for one round only.
 func (s *session) deleteTopics(l guaranteeLoad) {
-	if s.client() {
-		return
-	}
 	var topics []string
 	for _, v := range s.variants() {
 		topics = append(topics, l.topic(v))

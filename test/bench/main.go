@@ -64,13 +64,13 @@ func exit(err error) {
 type options struct {
 	workloads string
 	rounds    int
-	trials    int    // rounds of each workload of the set sick
 	bytes     string // to each throughput measurement
 	warm      string // before it
 	quick     bool
 	resume    bool
 	piece     time.Duration // how long one call may take
 	ottla     string        // the binary to measure; "": the source as it is
+	baseline  string        // the binary of an earlier release, which takes turns with it; "": none
 	only      string        // the name of a broker; "": all
 	dir       string        // scratch
 	docs      string        // the folder of performance.md
@@ -82,62 +82,84 @@ type options struct {
 	syncingFloor    bool // that workload also measures the floor that syncs its segments
 }
 
-func run(ctx context.Context, args []string) error {
+// The parameters of the published figures.
+const (
+	defaultRounds = 3
+	defaultBytes  = "2GiB"
+	defaultWarm   = "1GiB"
+)
+
+// publishable reports whether the options are those of the published figures.
+func (o options) publishable() bool {
+	return o.workloads == publishedSet && o.rounds == defaultRounds && o.bytes == defaultBytes && o.warm == defaultWarm &&
+		!o.quick && o.ottla == "" && o.only == "" && o.keyedPartitions == report.KeyedPartitions && !o.syncingFloor
+}
+
+func parseOptions(args []string) (o options, err error) {
 	env := func(name, otherwise string) string { return cmp.Or(os.Getenv(name), otherwise) }
-	var o options
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
-	f.BoolVar(&o.quick, "quick", os.Getenv("QUICK") != "", "try everything out, small and once, and keep the outcome in the scratch `folder` (QUICK)")
-	f.BoolVar(&o.resume, "resume", os.Getenv("RESUME") != "", "continue the last run of the results file with the workloads that it lacks (RESUME)")
-	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", "published"), "names of workloads or sets of them, separated by spaces (WORKLOADS)")
+	f.BoolVar(&o.quick, "quick", os.Getenv("QUICK") != "", "try everything out, small and once (QUICK)")
+	f.BoolVar(&o.resume, "resume", os.Getenv("RESUME") != "", "continue the run of the results file with the workloads that it lacks (RESUME)")
+	f.StringVar(&o.workloads, "workloads", env("WORKLOADS", publishedSet), "names of workloads, of their steps or of sets, separated by spaces (WORKLOADS)")
 	f.StringVar(&o.bytes, "bytes", env("BYTES", ""), "bytes to each throughput measurement (BYTES; 2GiB, quick: 32MiB)")
 	f.StringVar(&o.warm, "warm", env("WARM", ""), "bytes in a slice of the warm-up before (WARM; 1GiB, quick: 32MiB)")
-	f.IntVar(&o.rounds, "rounds", 0, "rounds of each workload (ROUNDS; 3, quick: 1)")
-	f.IntVar(&o.trials, "trials", 0, "rounds of each workload of the set sick (TRIALS; 10, quick: 1)")
-	f.StringVar(&o.only, "only", "", "measure one `broker`: "+report.Apache+", "+report.Ottla+" or "+report.Floor)
-	f.IntVar(&o.keyedPartitions, "partitions", report.KeyedPartitions, "partitions of the workload "+report.KeyedReplicated+"; needs -docs")
-	f.BoolVar(&o.syncingFloor, "syncing-floor", false, "also measure the floor that syncs its segments; needs -docs")
+	rounds := f.String("rounds", env("ROUNDS", ""), "rounds of each workload (ROUNDS; 3, quick: 1)")
+	f.StringVar(&o.only, "only", env("ONLY", ""), "measure one `broker`, and the baseline: "+report.Apache+", "+report.Ottla+" or "+report.Floor+" (ONLY)")
+	f.IntVar(&o.keyedPartitions, "partitions", report.KeyedPartitions, "partitions of the workload "+report.KeyedReplicated)
+	f.BoolVar(&o.syncingFloor, "syncing-floor", false, "also measure the floor that syncs its segments")
 	f.StringVar(&o.ottla, "ottla", "", "`binary` to measure, in place of the source as it is")
+	f.StringVar(&o.baseline, "baseline", env("BASELINE", ""), "`binary` of an earlier release, to measure in turns with ottla and print beside it (BASELINE)")
 	f.StringVar(&o.dir, "dir", env("BENCH_DIR", filepath.Join(os.TempDir(), "ottla-bench")), "scratch `folder`, on the disk to measure (BENCH_DIR)")
-	f.StringVar(&o.docs, "docs", published, "`folder` of performance.md and performance/results.jsonl")
+	f.StringVar(&o.docs, "docs", "", "`folder` of performance.md and performance/results.jsonl; by default "+published+" for the published run, else docs in the scratch folder")
 	f.DurationVar(&o.piece, "piece", 45*time.Minute, "begin no workload that would end later than this; -resume continues")
 	f.BoolVar(&o.list, "list", false, "list the workloads and how long they take")
 	f.BoolVar(&o.render, "render", false, "write the document from the results file again, measure nothing")
 	f.BoolVar(&o.details, "details", false, "write the goals and all figures of the results file into the scratch folder, measure nothing")
 	if err := f.Parse(args); err != nil {
-		return err
+		return o, err
 	}
-	if o.list {
-		return list(os.Stdout)
-	}
-	if o.details {
-		return details(o)
-	}
-	if o.render {
-		return render(o.docs)
-	}
-	for name, count := range map[string]*int{"ROUNDS": &o.rounds, "TRIALS": &o.trials} {
-		if *count != 0 || os.Getenv(name) == "" {
-			continue
-		}
-		n, err := strconv.Atoi(os.Getenv(name))
-		if err != nil || n < 1 {
-			return fmt.Errorf("%s=%s is no number of %s; give 1 or more", name, os.Getenv(name), strings.ToLower(name))
-		}
-		*count = n
-	}
-	rounds, trials, size := 3, 10, [2]string{"2GiB", "1GiB"}
 	if o.quick {
-		rounds, trials, size = 1, 1, [2]string{"32MiB", "32MiB"}
-		o.docs = filepath.Join(o.dir, "docs")
+		*rounds, o.bytes, o.warm = cmp.Or(*rounds, "1"), cmp.Or(o.bytes, "32MiB"), cmp.Or(o.warm, "32MiB")
 	}
-	o.rounds, o.bytes, o.warm = cmp.Or(o.rounds, rounds), cmp.Or(o.bytes, size[0]), cmp.Or(o.warm, size[1])
-	o.trials = cmp.Or(o.trials, trials)
-
-	if o.docs == published && (o.keyedPartitions != report.KeyedPartitions || o.syncingFloor) {
-		return errors.New("the figures of -partitions and -syncing-floor are not published; give -docs another folder")
+	o.bytes, o.warm = cmp.Or(o.bytes, defaultBytes), cmp.Or(o.warm, defaultWarm)
+	if o.rounds, err = strconv.Atoi(cmp.Or(*rounds, strconv.Itoa(defaultRounds))); err != nil || o.rounds < 1 {
+		return o, fmt.Errorf("%q is not a number of rounds; give 1 or more", *rounds)
 	}
 	if o.resume && o.ottla != "" {
-		return errors.New("-resume cannot tell whether the binary of -ottla has changed; give only one of them")
+		return o, errors.New("-resume cannot tell whether the binary of -ottla has changed; give only one of them")
+	}
+	for _, binary := range []*string{&o.ottla, &o.baseline} {
+		if *binary == "" {
+			continue
+		}
+		// The batch job of the workload beside runs in another folder.
+		if *binary, err = filepath.Abs(*binary); err != nil {
+			return o, err
+		}
+		if _, err := exec.LookPath(*binary); err != nil {
+			return o, err
+		}
+	}
+	if o.docs == "" && o.publishable() {
+		o.docs = published
+	}
+	o.docs = cmp.Or(o.docs, filepath.Join(o.dir, "docs"))
+	return o, nil
+}
+
+func run(ctx context.Context, args []string) error {
+	o, err := parseOptions(args)
+	switch {
+	case err != nil:
+		return err
+	case o.list:
+		return list(os.Stdout)
+	case o.details:
+		return details(o)
+	case o.render:
+		return render(o.docs)
+	case o.docs == published && !isClean(commit(ctx, ".")):
+		return errors.New("the published figures must be of a commit; commit the changes, or give -docs another folder")
 	}
 	chosen, err := choose(o.workloads)
 	if err != nil {
@@ -147,7 +169,8 @@ func run(ctx context.Context, args []string) error {
 }
 
 // measure runs the workloads one after the other. Each is filed when its last round is over, so
-// that a run that is broken off keeps what it has, and can be resumed.
+// that a run that is broken off keeps what it has, and can be resumed. A new run replaces the
+// results file.
 func measure(ctx context.Context, o options, chosen []workload) error {
 	size, err := parseSize(o.bytes)
 	if err != nil {
@@ -185,10 +208,11 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 	if err := testenv.Run(exec.CommandContext(ctx, binary, "secure", "init", "--host", "localhost", "--dir", filepath.Join(work, certificates))); err != nil {
 		return err
 	}
-	if _, err := testenv.KafkaJars(ctx); err != nil { // now, as it would count as a part of Apache's start
-		return err
+	if len(o.selected(apache)) > 0 {
+		if _, err := testenv.KafkaJars(ctx); err != nil { // now, as it would count as a part of Apache's start
+			return err
+		}
 	}
-	brokers := o.selected(apache, ottla(binary))
 	fresh, err := os.Create(filepath.Join(o.dir, "fresh.jsonl"))
 	if err != nil {
 		return err
@@ -197,12 +221,13 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 
 	r := &runner{options: o, size: size, warmth: warmth, load: load, binary: binary, volume: volume, work: work, raw: fresh,
 		id: time.Now().UTC().Format("2006-01-02T15:04:05Z"), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	filed := report.Results{r.about(ctx)}
 	if o.resume {
-		filed, err := readResults(o.docs)
-		if err != nil {
+		now := filed[0]
+		if filed, err = readResults(o.docs); err != nil {
 			return err
 		}
-		if r.id, chosen, err = resume(filed, r.about(ctx), chosen); err != nil {
+		if r.id, chosen, err = resume(filed, now, chosen); err != nil {
 			return err
 		}
 	}
@@ -223,38 +248,35 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 			return err
 		}
 	}
-	minutes := 0.0
+	var estimate time.Duration
 	for _, w := range chosen {
-		minutes += w.minutes * float64(w.rounds(o))
+		estimate += w.duration(o)
 	}
 	if !o.quick {
-		r.log.Info("measuring", "workloads", len(chosen), "rounds", o.rounds, "minutes at default sizes on a quiet machine", int(minutes+0.5))
+		r.log.Info("measuring", "workloads", len(chosen), "rounds", o.rounds, "estimate for whole workloads on a quiet machine", estimate.Round(time.Minute))
 	}
-	failed, began := 0, time.Now()
+	began := time.Now()
 	for i, w := range chosen {
-		if ends := time.Since(began) + time.Duration(w.minutes*float64(w.rounds(o))*float64(time.Minute)); i > 0 && !o.quick && ends > o.piece {
+		if i > 0 && !o.quick && time.Since(began)+w.duration(o) > o.piece {
 			r.log.Info("this piece is over; run the same command with RESUME=1 for the next", "workloads left", len(chosen)-i)
 			break
 		}
 		if w.disk != (diskKind{}) { // a volume is in memory; the plan has these workloads last
 			releaseSurplus()
 		}
-		lines, err := r.workload(ctx, w, brokers)
+		lines, err := r.workload(ctx, w, r.brokers())
 		if err != nil {
 			return err
 		}
-		for _, l := range lines {
-			if l.Error != "" {
-				failed++
-			}
-		}
-		if err := file(o.docs, append(report.Results{r.about(ctx)}, lines...)); err != nil {
+		filed = append(filed, lines...)
+		if err := file(o.docs, filed); err != nil {
 			return err
 		}
 	}
 	r.log.Info("written", "document", filepath.Join(o.docs, "performance.md"), "results", resultsPath(o.docs))
-	if failed > 0 {
-		return fmt.Errorf("%d measurements failed; the document lists them, the brokers' logs are in %s", failed, o.dir)
+	fmt.Print(report.BesideBaseline(filed))
+	if failed := filed.Failed(); len(failed) > 0 {
+		return fmt.Errorf("%d measurements failed; the results file has the errors, and the brokers' logs are in %s", len(failed), o.dir)
 	}
 	return nil
 }
@@ -264,14 +286,10 @@ const published = "docs/explain"
 
 func resultsPath(docs string) string { return filepath.Join(docs, "performance", "results.jsonl") }
 
-// file merges lines into the results file and writes the document.
-func file(docs string, lines report.Results) error {
-	old, err := readResults(docs)
-	if err != nil {
-		return err
-	}
+// file replaces the results file and writes the document.
+func file(docs string, rs report.Results) error {
 	var b bytes.Buffer
-	if _, err := old.Merge(lines).WriteTo(&b); err != nil {
+	if _, err := rs.WriteTo(&b); err != nil {
 		return err
 	}
 	path := resultsPath(docs)
@@ -306,12 +324,7 @@ func render(docs string) error {
 	if docs == published {
 		err = docgen.Write("README.md", "figures", report.InShort(rs))
 	}
-	page := filepath.Join(docs, "performance.md")
-	old, readErr := os.ReadFile(page)
-	if readErr != nil && !errors.Is(readErr, os.ErrNotExist) {
-		return errors.Join(err, readErr)
-	}
-	return errors.Join(err, os.WriteFile(page, report.Update(old, rs), 0o644))
+	return errors.Join(err, os.WriteFile(filepath.Join(docs, "performance.md"), report.Render(rs), 0o644))
 }
 
 // details writes the report for developers and its pictures into the scratch folder.

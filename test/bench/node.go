@@ -24,7 +24,8 @@ import (
 
 // A party is a broker to measure.
 type party struct {
-	name string // in the results
+	name   string // in the results
+	binary string // the path of an ottla; "" for others
 	// command returns the command that runs one of its nodes in the foreground, until SIGTERM. The
 	// settings are key=value.
 	command  func(ctx context.Context, m testenv.Member, settings []string) (*exec.Cmd, error)
@@ -38,8 +39,8 @@ var apache = party{name: report.Apache, command: func(ctx context.Context, m tes
 }}
 
 // ottla is the binary at a path.
-func ottla(path string) party {
-	return party{name: report.Ottla, tracesGC: true, command: func(_ context.Context, m testenv.Member, settings []string) (*exec.Cmd, error) {
+func ottla(name, path string) party {
+	return party{name: name, binary: path, tracesGC: true, command: func(_ context.Context, m testenv.Member, settings []string) (*exec.Cmd, error) {
 		cmd := exec.Command(path, "serve", "--set", "ottla.console.listener=")
 		for _, s := range slices.Concat(m.Settings(), settings) {
 			cmd.Args = append(cmd.Args, "--set", s)
@@ -47,6 +48,15 @@ func ottla(path string) party {
 		cmd.Env = append(os.Environ(), "GODEBUG=gctrace=1")
 		return cmd, nil
 	}}
+}
+
+// brokers returns the brokers of the run, in the order of their turns.
+func (r *runner) brokers() []party {
+	all := r.selected(apache, ottla(report.Ottla, r.binary))
+	if r.baseline != "" {
+		all = append(all, ottla(report.Baseline, r.baseline))
+	}
+	return all
 }
 
 // notDurable returns the party ottla without durable acknowledgements.

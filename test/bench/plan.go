@@ -38,25 +38,36 @@ type workload struct {
 	floor       bool                    // a cluster that does only the unavoidable work is measured, too
 	limits      bool                    // the machine's limits are measured, too
 	sendfile    int                     // sendfile without a broker over so many connections is measured, too; 0: not
-	trials      bool                    // TRIALS is its number of rounds, not ROUNDS
 	once        bool                    // one call of alone measures all rounds
 	alone       func(*session)          // measures without a broker, or starts its own; the rest is then empty
-	run         func(*session)
+	run         func(*session)          // may be nil
+	steps       []step                  // follow run
 }
 
-// rounds returns how many rounds the workload has in a run with these options.
-func (w *workload) rounds(o options) int {
-	if w.trials {
-		return o.trials
+// A step is a case of a workload that can be measured alone, as WORKLOADS=workload/step.
+type step struct {
+	name  string
+	needs string // an earlier step, whose records this one uses
+	run   func(*session)
+}
+
+// duration estimates how long all rounds of the workload take in a run with these options.
+func (w *workload) duration(o options) time.Duration {
+	minutes := w.minutes * float64(o.rounds)
+	switch {
+	case o.baseline == "":
+	case w.ottlaOnly || w.own:
+		minutes *= 2
+	default:
+		minutes *= 1.3 // Apache Kafka takes most of the time
 	}
-	return o.rounds
+	return time.Duration(minutes * float64(time.Minute))
 }
 
 // A scale is what a run's size decides beside rounds and bytes.
 type scale struct {
 	topics      int // of 10 partitions
 	conns       int
-	strikes     int     // of each fault, in a round
 	seconds     int     // of a measurement at a fixed rate
 	checkpoints int     // seconds of one that has to hold several checkpoints of the journal
 	fraction    float64 // of amounts that BYTES does not decide
@@ -65,11 +76,16 @@ type scale struct {
 }
 
 var (
-	full  = scale{topics: 100, conns: 5000, strikes: 2, seconds: 15, checkpoints: 40, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
-	quick = scale{topics: 5, conns: 100, strikes: 1, seconds: 2, checkpoints: 2, fraction: 1. / 64, partitions: []int{10, 100}, connections: []int{10, 100}}
+	full  = scale{topics: 100, conns: 5000, seconds: 15, checkpoints: 40, fraction: 1, partitions: []int{10, 100, 1000, 10000}, connections: []int{10, 100, 1000, 5000}}
+	quick = scale{topics: 5, conns: 100, seconds: 2, checkpoints: 2, fraction: 1. / 64, partitions: []int{10, 100}, connections: []int{10, 100}}
 )
 
-var plan = []workload{
+// plan has all workloads in the order of a run. Those on network volumes come last, since the run
+// gives up its hold on the machine's memory for them.
+var plan = slices.Concat(onMachine, sickWorkloads(), onVolumes)
+
+var onMachine = []workload{
+	{name: report.Start, about: "an empty node: the time until it stores a record, and its idle memory", minutes: 0.3},
 	{name: "bulk", about: "produce and catch-up fetch, 1 connection, 1 partition", minutes: 1.8, probe: true, limits: true, sendfile: 1, run: func(s *session) {
 		s.warm()
 		s.measure("", "produce", "-topic", "t", "-bytes", s.amount())
@@ -85,7 +101,7 @@ var plan = []workload{
 		s.measure("", "produce", "-topic", "t", "-idempotent", "-partitions", "4", "-conns", "4", "-bytes", s.amount())
 	}},
 	{name: "codecs", about: "produce batches in each codec, 4 connections", minutes: 2.5, probe: true, run: (*session).codecs},
-	{name: report.Guarantees, about: "three loads on one node: both brokers sync, neither does, and their defaults", minutes: 3.1,
+	{name: report.Guarantees, about: "three loads on one node: both brokers sync, neither does, and their defaults", minutes: 3,
 		settings: slices.Concat(noDelay, promptDeletion), once: true, alone: (*session).guarantees},
 	{name: "small", about: "one record of 100 B a request", minutes: 0.9, run: func(s *session) {
 		one := []string{"-record-size", "100", "-records", "1", "-partitions", "4", "-conns", "4", "-inflight", "64"}
@@ -97,7 +113,7 @@ var plan = []workload{
 		s.measure("", "produce", append(s.steady(s.seconds), "-topic", "t", "-partitions", "4", "-conns", "2")...)
 	}},
 	{name: "keyed-unlimited", about: "5 MB/s of keyed records on the machine's disk", minutes: 3.3, ottlaOnly: true, cached: true, run: keyedSteady(100, 1000)},
-	{name: report.KeyedReplicated, about: "keyed records on three replicas, beside the floor: four rates, the first minute, and a group", minutes: 2.3, nodes: 3,
+	{name: report.KeyedReplicated, about: "keyed records on three replicas, beside the floor: four rates, in the first minute and after it", minutes: 2.1, nodes: 3,
 		settings: append([]string{"min.insync.replicas=2"}, noDelay...), ottlaOnly: true, floor: true, run: (*session).keyedReplicated},
 	{name: "e2e-1k", about: "1,000 × 100 B/s to a tailing consumer", minutes: 1.8, run: func(s *session) {
 		s.warm()
@@ -141,7 +157,7 @@ var plan = []workload{
 	{name: "connections", about: "50 MB/s from 10 to 5,000 connections", minutes: 4.5, client: true, run: (*session).byConnections},
 	{name: "commit-classic", about: "1,000 groups × 4 members that commit every second, classic protocol", minutes: 3.2, settings: noDelay, run: func(s *session) { s.commits("classic") }},
 	{name: "commit-consumer", about: "the same under the protocol of KIP-848", minutes: 3.2, settings: noDelay, run: func(s *session) { s.commits("consumer") }},
-	{name: "rebalance-classic", about: "a group of 500 members: its start, and a rolling restart, classic protocol. It has TRIALS rounds", minutes: 3, trials: true, settings: noDelay, run: func(s *session) { s.rebalances("classic") }},
+	{name: "rebalance-classic", about: "a group of 500 members: its start, and a rolling restart, classic protocol", minutes: 3, settings: noDelay, run: func(s *session) { s.rebalances("classic") }},
 	{name: "rebalance-consumer", about: "the same under the protocol of KIP-848", minutes: 4, settings: noDelay, run: func(s *session) { s.rebalances("consumer") }},
 	{name: "transactions", about: "commits of 1,000 records and of one, and the same batches without transactions", minutes: 2.9, run: func(s *session) {
 		s.warm()
@@ -172,42 +188,47 @@ var plan = []workload{
 		s.sync()
 		s.measure("/steady", "produce", append(s.steady(s.seconds), append(three, "-topic", "steady")...)...)
 	}},
-	{name: "failover", about: "three nodes, of which one is killed, stopped or hangs, twice each", minutes: 3.8, nodes: 3, run: (*session).failover},
+	{name: "failover", about: "three nodes, of which one is killed or stopped", minutes: 1.7, nodes: 3, run: (*session).failover},
+	{name: "inner", about: "Go benchmarks of inner parts, with allocations", minutes: 1.2, alone: (*session).inner},
+}
+
+var onVolumes = []workload{
 	{name: "day-xfs", about: "a small producer beside heavy work, and small batches, on a network volume", minutes: 6, disk: xfsVolume,
-		settings: noDelay, ownSettings: (*session).daySettings, run: (*session).day},
+		settings: noDelay, ownSettings: (*session).daySettings, run: (*session).warmKeyed, steps: day},
 	{name: "day-ext4", about: "the same on ext4, with a large read-ahead", minutes: 3, disk: ext4Volume, ottlaOnly: true,
-		settings: noDelay, ownSettings: (*session).daySettings, run: (*session).day},
+		settings: noDelay, ownSettings: (*session).daySettings, run: (*session).warmKeyed, steps: day},
 	{name: "day-replicated", about: "a small producer beside a backfill and a node that catches up, on three volumes", minutes: 1, nodes: 3, disk: slowVolume,
-		ottlaOnly: true, settings: noDelay, run: (*session).replicatedDay},
-	{name: "beside", about: "20 MB/s on a network volume: alone, beside a batch job under `ottla beside`, and beside that job on its own", minutes: 1.3, disk: xfsVolume, own: true, run: (*session).beside},
+		ottlaOnly: true, settings: noDelay, steps: replicatedDay},
+	{name: "beside", about: "20 MB/s on a network volume: alone, beside a batch job under `ottla beside`, and beside that job on its own", minutes: 1.4, disk: xfsVolume, own: true, run: (*session).beside},
 	{name: "power", about: "the start after a power failure under keyed records, on a network volume", minutes: 2, disk: ext4Volume, run: (*session).powerFailure},
 	{name: "keyed", about: "5 MB/s of keyed records over 1 to 10,000 partitions, on a network volume", minutes: 17, disk: xfsVolume, settings: noDelay, run: keyedSteady(1, 10, 100, 1000, 10000)},
 	{name: "keyed-flat-out", about: "as many keyed records as go, over 100 and 1,000 partitions, on a network volume", minutes: 4, disk: xfsVolume, settings: noDelay, run: (*session).keyedFlatOut},
 	{name: "coordinators", about: "4,000 offset commits a second, and 100 transactional producers, on a network volume", minutes: 3, disk: xfsVolume, settings: noDelay, run: (*session).coordinators},
-	{name: "inner", about: "Go benchmarks of inner parts, with allocations", minutes: 1.2, alone: (*session).inner},
 }
 
 // noDelay has a group's first rebalance wait for nobody, as where brokers are tried out.
 var noDelay = []string{"group.initial.rebalance.delay.ms=0"}
 
+// publishedSet names the workloads of the performance page.
+const publishedSet = "published"
+
 // sets are names for several workloads.
 var sets = map[string][]string{
-	"published":  {"bulk", "bulk16", "codecs", "guarantees", "keyed-replicated", "replicated", "failover", "day-xfs", "day-ext4", "day-replicated", "beside", "power"},
+	publishedSet: {report.Start, "guarantees", "keyed-replicated", "failover", "sick-follower-frozen", "sick-leader-frozen", "sick-leader-disk-stalled",
+		"day-xfs", "day-replicated", "beside"},
 	"throughput": {"bulk", "bulk16", "idempotent", "codecs", "guarantees", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
 	"durable":    {"keyed", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power"},
 	"day":        {"day-xfs", "day-ext4", "day-replicated"},
 	"fsync":      {"fsync-64k", "fsync-1k"},
-	"lifecycle":  {"meta", "conns", "crash"},
+	"lifecycle":  {report.Start, "meta", "conns", "crash"},
 	"curves":     {"partitions", "connections"},
 	"cluster":    {"replicated", "failover"},
 	"groups":     {"commit-classic", "commit-consumer", "rebalance-classic", "rebalance-consumer"},
-	"sick":       {"rebalance-classic"},
 }
 
 func init() {
 	for _, w := range sickWorkloads() {
-		plan = append(plan, w)
 		sets["sick"] = append(sets["sick"], w.name)
 	}
 	for _, w := range plan {
@@ -216,7 +237,7 @@ func init() {
 }
 
 // choose returns the workloads that names, separated by spaces, stand for, in the order of the
-// plan.
+// plan. A name is that of a set, of a workload, or workload/step.
 func choose(names string) (chosen []workload, err error) {
 	wanted := map[string]bool{}
 	for _, n := range strings.Fields(names) {
@@ -224,14 +245,17 @@ func choose(names string) (chosen []workload, err error) {
 			for _, m := range members {
 				wanted[m] = true
 			}
-		} else if slices.ContainsFunc(plan, func(w workload) bool { return w.name == n }) {
+		} else if slices.ContainsFunc(plan, func(w workload) bool { return w.name == n || slices.Contains(w.stepNames(), n) }) {
 			wanted[n] = true
 		} else {
 			return nil, fmt.Errorf("there is no workload %q; bench -list shows which there are", n)
 		}
 	}
 	for _, w := range plan {
-		if wanted[w.name] {
+		if !wanted[w.name] {
+			w.steps = w.wantedSteps(wanted)
+		}
+		if wanted[w.name] || len(w.steps) > 0 {
 			chosen = append(chosen, w)
 		}
 	}
@@ -241,6 +265,26 @@ func choose(names string) (chosen []workload, err error) {
 	return chosen, nil
 }
 
+// stepNames returns the workload's steps as WORKLOADS names them.
+func (w *workload) stepNames() (names []string) {
+	for _, s := range w.steps {
+		names = append(names, w.name+"/"+s.name)
+	}
+	return names
+}
+
+// wantedSteps returns the steps whose names are wanted, and the steps that they need.
+func (w *workload) wantedSteps(wanted map[string]bool) (steps []step) {
+	needed := map[string]bool{}
+	for _, s := range slices.Backward(w.steps) {
+		if wanted[w.name+"/"+s.name] || needed[s.name] {
+			needed[s.needs] = true
+			steps = slices.Insert(steps, 0, s)
+		}
+	}
+	return steps
+}
+
 func list(out io.Writer) error {
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "WORKLOAD\tMINUTES A ROUND\t")
@@ -248,9 +292,12 @@ func list(out io.Writer) error {
 	for _, w := range plan {
 		of[w.name] = w.minutes
 		fmt.Fprintf(t, "%s\t%.1f\t%s\n", w.name, w.minutes, w.about)
+		for _, name := range w.stepNames() {
+			fmt.Fprintf(t, "  %s\t\t\n", name)
+		}
 	}
 	fmt.Fprintln(t, "\nSET\t\t")
-	for _, name := range []string{"published", "throughput", "latency", "durable", "day", "fsync", "lifecycle", "curves", "cluster", "groups", "sick", "all"} {
+	for _, name := range []string{publishedSet, "throughput", "latency", "durable", "day", "fsync", "lifecycle", "curves", "cluster", "groups", "sick", "all"} {
 		sum := 0.0
 		for _, m := range sets[name] {
 			sum += of[m]

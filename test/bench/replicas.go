@@ -11,26 +11,25 @@ import (
 )
 
 // keyedReplicated measures keyed records on three replicas, at each rate in turn on one topic.
-// ottla is measured twice: at once, and after a minute of load. Then a group consumes, too. The
-// floor does not change with its age, and has no consumers.
+// ottla is measured twice: at once, and after a minute of load. The floor does not change with its
+// age.
 func (s *session) keyedReplicated() {
 	topic := []string{"-topic", "t", "-replicas", "3", "-partitions", strconv.Itoa(s.keyedPartitions)}
-	measure := func(phase string, rates []int, flags ...string) {
-		for _, rate := range rates {
+	measure := func(phase string) {
+		for _, rate := range report.ReplicaRates {
 			s.sync()
-			s.measure(fmt.Sprint(phase, "/", rate), "keyed", append(append(flags, topic...), s.briefly(rate, s.seconds/3)...)...)
+			s.measure(fmt.Sprint(phase, "/", rate), "keyed", append(topic, s.briefly(rate, s.seconds/3)...)...)
 		}
 	}
 	if s.client() {
-		measure("", report.ReplicaRates)
+		measure("")
 		return
 	}
-	measure(report.FirstMinute, report.ReplicaRates)
+	measure(report.FirstMinute)
 	if rest := time.Minute - time.Since(s.cluster[0].started); rest > 0 && !s.quick {
 		s.quiet("keyed", append(topic, "-rate", "10000", "-warm", "0s", "-time", rest.String())...)
 	}
-	measure("", report.ReplicaRates)
-	measure(report.WithGroup, report.GroupRates, "-consume")
+	measure("")
 }
 
 // briefly returns the flags of keyed for a measurement of so many seconds at a rate, after one that

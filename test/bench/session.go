@@ -65,7 +65,7 @@ type session struct {
 // workload measures all rounds of one workload and returns what there is to file. Its error ends
 // the run; a measurement that failed is a line.
 func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lines report.Results, err error) {
-	for round := range w.rounds(r.options) {
+	for round := range r.rounds {
 		s := &session{runner: r, ctx: ctx, w: w, round: round + 1, name: report.Ottla}
 		if w.alone != nil {
 			r.log.Info("measuring", "workload", w.name, "round", s.round)
@@ -115,7 +115,7 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 // ottla once more without durable acknowledgements.
 func (w *workload) parties(brokers []party) (all []party) {
 	for _, p := range brokers {
-		if w.alone != nil || (w.own || w.ottlaOnly || w.loadsNodes && !fitsJVMs(w.nodes)) && p.name != report.Ottla {
+		if w.alone != nil || (w.own || w.ottlaOnly || w.loadsNodes && !fitsJVMs(w.nodes)) && p.name == report.Apache {
 			continue
 		}
 		all = append(all, p)
@@ -132,8 +132,14 @@ func (s *session) broker(p party) error {
 	if err != nil {
 		return err
 	}
-	if serves {
+	if !serves {
+		return s.close()
+	}
+	if s.w.run != nil {
 		s.w.run(s)
+	}
+	for _, step := range s.w.steps {
+		step.run(s)
 	}
 	return s.close()
 }
@@ -163,8 +169,8 @@ func (s *session) open(p party) (serves bool, err error) {
 			serves = false
 			s.fail("", "ready", err)
 		}
-	} else if s.nodes() == 1 && !s.w.tls && !s.w.own && !s.w.once && len(s.disk.volumes) == 0 {
-		serves = s.ready("start", "-settle", "2s")
+	} else if s.w.name == report.Start {
+		serves = s.ready(report.Start, "-settle", "2s")
 	} else {
 		serves = s.ready(s.w.name+"/start", "-replicas", strconv.Itoa(s.nodes()), "-settle", "2s")
 	}
@@ -534,8 +540,16 @@ func (r *runner) about(ctx context.Context) report.Line {
 	if kb, err := strconv.ParseFloat(strings.TrimSuffix(field("/proc/meminfo", "MemTotal"), " kB"), 64); err == nil {
 		memory = strconv.FormatFloat(kb*1024/1e9, 'f', 0, 64)
 	}
+	filesystem := said("findmnt", "-n", "-o", "FSTYPE", "-T", r.work)
+	device := filepath.Base(said("findmnt", "-n", "-v", "-o", "SOURCE", "-T", r.work))
+	if task, err := os.ReadFile(filepath.Join("/sys/fs/ext4", device, "journal_task")); err == nil && bytes.HasPrefix(task, []byte("<none>")) {
+		filesystem += " without a journal"
+	}
+	baseline := ""
+	if r.baseline != "" {
+		baseline, _, _ = strings.Cut(said("sha256sum", r.baseline), " ")
+	}
 	return r.line(map[string]any{"cmd": "run", "run": r.id, "commit": commit(ctx, "."), "go": runtime.Version(),
 		"cores": strconv.Itoa(runtime.NumCPU()), "cpu": field("/proc/cpuinfo", "model name"), "memory_gb": memory, "kernel": kernel,
-		"filesystem": said("findmnt", "-n", "-o", "FSTYPE", "-T", r.work), "rounds": strconv.Itoa(r.rounds), "trials": strconv.Itoa(r.trials),
-		"bytes": r.bytes, "warm": r.options.warm})
+		"filesystem": filesystem, "rounds": strconv.Itoa(r.rounds), "bytes": r.bytes, "warm": r.options.warm, "baseline": baseline})
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,17 +18,18 @@ import (
 )
 
 // sickWorkloads returns a workload for each fault of a sick node. Each is filed by itself, so that
-// the hours that all of them take can be spread over several runs.
+// the hour that all of them take can be spread over several calls.
 func sickWorkloads() (all []workload) {
 	for _, c := range report.Sicknesses() {
-		all = append(all, workload{name: c.Workload(), about: fmt.Sprintf("three nodes; %s: %s. It has TRIALS rounds", c.Role, c.Fault),
-			minutes: 1, trials: true, once: true, alone: func(s *session) { s.sick(c) }})
+		all = append(all, workload{name: c.Workload(), about: "three nodes; " + c.String(),
+			minutes: 1.4, once: true, alone: func(s *session) { s.sick(c) }})
 	}
 	return all
 }
 
-// sick files all trials of how one fault affects the producers of each broker. The faults need a
-// network and a disk for each node, so TestSickNode measures them in the lab of test/chaos.
+// sick files how one fault affects the producers of each broker, with a trial for each round. The
+// faults need a network and a disk for each node, so TestSickNode measures them in the lab of
+// test/chaos.
 func (s *session) sick(c report.Sickness) {
 	lab := filepath.Join(s.work, "chaos.test")
 	if _, err := os.Stat(lab); err != nil { // this is the run's first trial
@@ -36,18 +38,16 @@ func (s *session) sick(c report.Sickness) {
 			return
 		}
 	}
-	for _, s.name = range []string{report.Apache, report.Ottla} {
-		if s.only != "" && s.name != s.only {
-			continue
-		}
-		for s.round = 1; s.round <= s.trials && s.ctx.Err() == nil; {
+	for _, p := range s.brokers() {
+		s.log.Info("measuring", "workload", s.w.name, "broker", p.name)
+		for s.name, s.round = p.name, 1; s.round <= s.rounds && s.ctx.Err() == nil; {
 			// ottla treats a node that relapses differently, so each trial gets a fresh cluster.
 			// Apache Kafka does not, and takes long to start and to compile its code.
 			trials := 1
 			if s.name == report.Apache {
-				trials = s.trials - s.round + 1
+				trials = s.rounds - s.round + 1
 			}
-			results, err := s.sickTrials(lab, c.Name, trials)
+			results, err := s.sickTrials(lab, p, c.Name, trials)
 			if err != nil {
 				results = append(results, failure("sick", err))
 			}
@@ -61,15 +61,19 @@ func (s *session) sick(c report.Sickness) {
 
 // sickTrials runs trials in one cluster with the lab's test binary. It returns the figures of those
 // that ended, and an error unless all did.
-func (s *session) sickTrials(lab, name string, trials int) (results []map[string]any, err error) {
-	binary, binaryErr := filepath.Abs(s.binary)
+func (s *session) sickTrials(lab string, p party, name string, trials int) (results []map[string]any, err error) {
+	binary, binaryErr := filepath.Abs(cmp.Or(p.binary, s.binary))
 	scratch, scratchErr := filepath.Abs(s.dir)
 	if err := errors.Join(binaryErr, scratchErr); err != nil {
 		return nil, err
 	}
 	cmd := exec.CommandContext(s.ctx, lab, "-test.run=^TestSickNode$", fmt.Sprintf("-test.timeout=%dm", 5+2*trials),
 		"-sick", name, "-trials", strconv.Itoa(trials), "-ottla", binary)
-	cmd.Env = append(os.Environ(), "AGAINST="+s.name, "TMPDIR="+scratch)
+	against := report.Ottla
+	if p.name == report.Apache {
+		against = report.Apache
+	}
+	cmd.Env = append(os.Environ(), "AGAINST="+against, "TMPDIR="+scratch)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	var rest []byte

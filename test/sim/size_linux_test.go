@@ -24,7 +24,7 @@ var sizeFlag = flag.Float64("size", 0, "the part of the full sizes at which Test
 
 // TestSize runs each operation on a cluster that is large in one dimension, and on one with a tenth
 // of that. It fails if a cost grows clearly faster than the size. Without -size it checks only the
-// results of the operations, on one tiny cluster. docs/explain/performance.md has the method.
+// results of the operations, on one tiny cluster. test/bench/README.md has the method.
 //
 // The test is not parallel, because it measures its process.
 func TestSize(t *testing.T) {

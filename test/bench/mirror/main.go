@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command mirror measures ottla's mirror beside MirrorMaker 2, and prints a table.
-// `make bench-mirror` runs it, and docs/explain/performance.md has the method.
+// `make bench-mirror` runs it, and test/bench/README.md has the method.
 //
 // backlog.go, lag.go and failover.go have the parts. copy.go starts the two parties, and
 // distance.go delays packets.

@@ -27,6 +27,8 @@ func Details(rs Results) Document {
 	d.tls()
 	d.compaction()
 	d.cold()
+	d.powerFailure()
+	d.slowNode()
 	d.latencies()
 	d.scaling()
 	d.tailing()
@@ -34,6 +36,7 @@ func Details(rs Results) Document {
 	d.limits()
 	d.everything()
 	d.inner()
+	d.printf("%s", BesideBaseline(d.rs))
 	return Document{Markdown: d.Bytes(), Pictures: d.pictures}
 }
 
@@ -73,7 +76,7 @@ func (d *writer) runs() {
 }
 
 func (d *writer) summary() {
-	met, missed, unknown, failed := 0, 0, 0, 0
+	met, missed, unknown, failed := 0, 0, 0, len(d.rs.Failed())
 	for _, p := range parts {
 		for _, g := range p.goals {
 			switch v := g.judge(d.rs); {
@@ -85,11 +88,6 @@ func (d *writer) summary() {
 			default:
 				missed++
 			}
-		}
-	}
-	for _, l := range d.rs {
-		if l.Error != "" {
-			failed++
 		}
 	}
 	d.printf("**Of %d things to reach, %d are met, %d are not, %d are not measured.**", met+missed+unknown, met, missed, unknown)

@@ -65,3 +65,15 @@ func (d *writer) cold() {
 	figures := [][2]string{{"e2e_p50_ms", "p50, ms"}, {"e2e_p99_ms", "p99, ms"}, {"e2e_p999_ms", "p99.9, ms"}}
 	d.compare([]comparison{{"cold/alone", "end to end, alone", figures}, {"cold", "while the other one reads", figures}})
 }
+
+// powerFailure shows how long the start after a power failure takes.
+func (d *writer) powerFailure() {
+	d.printf("## The start after a power failure\n\nThe power of a volume with ext4 is cut while it is saturated with keyed records for 1,000 partitions.\n\n")
+	var rows [][]string
+	for _, b := range parties {
+		if took := d.rs.Stat(b.broker, "power/restart", "first_produce_s"); took.N > 0 {
+			rows = append(rows, []string{b.name, took.String(), d.rs.Stat(b.broker, "power/journal", "journal_mb").String()})
+		}
+	}
+	d.table([]string{"", first, "journal file, MB"}, rows)
+}

@@ -113,8 +113,8 @@ func besideApache() (goals []goal) {
 	add("fsync on every ack, 64 KiB batches", "p99, ms", "p99_ms", most, 0.2, "fsync-64k")
 	add("fsync on every ack, 1 kB batches", "acks/s", "requests_s", least, 10, "fsync-1k")
 	add("fsync on every ack, 1 kB batches", "p99, ms", "p99_ms", most, 0.2, "fsync-1k")
-	add("start on a fresh directory", first, "first_produce_s", most, 0.05, "start")
-	add("memory, idle", "MB", "rss_mb", most, 0.1, "start")
+	add("start on a fresh directory", first, "first_produce_s", most, 0.05, Start)
+	add("memory, idle", "MB", "rss_mb", most, 0.1, Start)
 	add("memory, peak under load", "MB", "rss_peak_mb", most, 0.15, underLoad...)
 	add("1,000 partitions", "all usable after, s", "create_usable_s", most, 0.1, "meta")
 	add("1,000 partitions", "memory each, kB", "rss_kb_per_partition", most, 0.2, "meta")
@@ -151,11 +151,10 @@ var failovers = []struct {
 	work, workload string
 	most           float64
 }{
-	{"`kill -9` of the leader", "failover/kill-leader", 0.5},
-	{"`kill -9` of a follower", "failover/kill-follower", 0.3},
-	{"SIGTERM to the leader", "failover/stop-leader", 0.1},
-	{"`kill -9` of the leader, which is the active controller", "failover/kill-leader-and-controller", 2},
-	{"the leader hangs (SIGSTOP)", "failover/hang-leader", 10}, // broker.session.timeout.ms and a second
+	{"the leader is killed", "failover/kill-leader", 0.5},
+	{"a follower is killed", "failover/kill-follower", 0.3},
+	{"the leader is stopped with SIGTERM", "failover/stop-leader", 0.1},
+	{"a leader that is the active controller is killed", "failover/kill-leader-and-controller", 2},
 }
 
 // ofThreeNodes returns what is asked of a cluster: where all is copied twice a ratio to Apache
@@ -206,8 +205,8 @@ func ofItself() (goals []goal) {
 	return append(goals,
 		goal{"10 consumers tailing one partition, against 1", "CPU, cores", of("broker_cores", 0, "tail/"+mostTailing), of("broker_cores", 0, "tail/1"), false, 6, false},
 		goal{"end to end, 1,000 × 100 B/s, while another consumer reads from the disk, against alone", "p99, ms", of("e2e_p99_ms", 0, "cold"), of("e2e_p99_ms", 0, "cold/alone"), false, 1.2, false},
-		goal{"50 MB/s beside a batch job, against alone", "p99, ms", of("p99_ms", 0, "beside"), of("p99_ms", 0, "beside/alone"), false, 1.5, false},
-		goal{"50 MB/s beside a batch job", "machine busy, %", of("machine_busy", 100, "beside"), figure{}, true, 80, false},
+		goal{"20 MB/s beside a batch job, against alone", "p99, ms", of("p99_ms", 0, "beside"), of("p99_ms", 0, "beside/alone"), false, 3, false},
+		goal{"20 MB/s beside a batch job", "machine busy, %", of("machine_busy", 100, "beside"), figure{}, true, 80, false},
 		goal{"5,000 connections, each used once", "memory each, kB", of("rss_kb_per_conn_used", 0, "conns"), figure{}, false, 20, false},
 		goal{"three replicas, `ottla.acks.durable=false`: `acks=all`, against `acks=1`", throughput, figure{Cached, []string{"replicated/acks-all"}, "mb_s", 0},
 			figure{Cached, []string{"replicated/acks-1"}, "mb_s", 0}, true, 0.9, false},

@@ -11,19 +11,19 @@ const Guarantees = "guarantees"
 // guaranteeLoads are the loads that it measures with each guarantee.
 var guaranteeLoads = []load{
 	{"Kafka's producer test", Guarantees + "/java"},
-	{"4 connections, 16 partitions", Guarantees + "/bulk16"},
-	{"keyed records, and a group", Guarantees + "/keyed"},
+	{"batches of 64 KiB for 16 partitions", Guarantees + "/bulk16"},
+	{"keyed records with a consumer group", Guarantees + "/keyed"},
 }
 
 // guarantees compares the brokers three ways: with their defaults, both syncing, and neither.
 func (d *writer) guarantees() {
-	d.printf("### With the same guarantee\n\n")
+	d.printf("## Beside Apache Kafka\n\n")
 	if summary := sameGuarantee(d.rs); summary != "" {
-		d.printf("%s\n", summary)
+		d.printf("%s\n\n", summary)
 	}
-	d.printf("A *syncing* Apache Kafka has `flush.messages=1` (`log.flush.interval.messages`), and like ottla acknowledges only what is on disk. Its documentation recommends replication instead, which one node does not show.\n" +
-		"Kafka's producer test sends 300,000 records of 1 KiB to one partition, with the Java client's defaults. The keyed records are those of [three replicas](#what-three-replicas-cost), as many as go.\n" +
-		"The brokers keep running through all rounds, and one JVM has the topics of both Apache columns. A measurement takes seconds, so without syncs much of it ends in the page cache.\n\n")
+	d.printf("A *syncing* Apache Kafka has `flush.messages=1`, and like ottla acknowledges only what is on disk. Its documentation recommends replication instead, which one node does not show. *Not durable* is `ottla.acks.durable=false`.\n\n" +
+		"Kafka's producer test sends 300,000 records of 1 KiB to one partition, with the Java client's defaults. The large batches come from four connections, and the keyed records go to 100 partitions.\n" +
+		"A measurement takes seconds, so without syncs much of it ends in the page cache.\n\n")
 	var rows [][]string
 	add := func(l load, metric, unit string) {
 		stat := func(broker string) Stat { return d.rs.Stat(broker, l.workload, metric) }

@@ -23,7 +23,7 @@ func TestGuarantees(t *testing.T) {
 	}
 	summary := []string{"3 to 4 times Apache Kafka's throughput if both sync", "1.5 to 1.7 times if neither does", "only ottla syncs, it has 0.6 to 0.8 times"}
 	contains(t, string(Render(rs)), append(summary, "| Kafka's producer test | MB/s | 100 | 20 | 60 | 150 | 0.6 | 3 | 1.5 |")...)
-	contains(t, InShort(rs), append(summary, "acknowledge | 20 MB/s | 60 MB/s | 1 | `abc` |", "syncs** | 100 MB/s | 150 MB/s |", "`abc` on 2 cores of Z80")...)
+	contains(t, InShort(rs), append(summary, "| 60 MB/s | Apache Kafka with `flush.messages=1`: 20 MB/s |", "| 60 MB/s | Apache Kafka: 100 MB/s |", "`abc`", "2 cores of Z80")...)
 	if got := sameGuarantee(rs[:len(rs)-1]); got != "" {
 		t.Errorf("without one of the measurements the summary is %q", got)
 	}
@@ -37,10 +37,9 @@ func TestBesideFloor(t *testing.T) {
 		line(Floor, "/1000", "p50_ms", 4), line(Ottla, "/1000", "p50_ms", 5), line(Ottla, FirstMinute+"/1000", "p50_ms", 6),
 		line(Floor, "/10000", "p50_ms", 4), line(Ottla, "/10000", "p50_ms", 8), line(Ottla, "/10000", "saturated", 1),
 		line(Floor, "/0", "mb_s", 100), line(Ottla, "/0", "mb_s", 80),
-		line(Ottla, WithGroup+"/1000", "broker_cores", 0.5),
 	}
-	contains(t, string(Render(rs)), "to 10 partitions", "| 1,000 | p50, ms | 4 | 5 | 1.25 | 6 |", "| 10,000 | p50, ms | 4 | 8, **saturated** in 1 | – | – |",
-		"| 1,000, and a group | CPU, cores | – | 0.5 | – | – |")
-	contains(t, InShort(rs), "| 80 MB/s ([floor](docs/explain/performance.md#what-three-replicas-cost): 100 MB/s) |", "| saturated (")
+	contains(t, string(Render(rs)), "for 10 partitions", "| 1,000 | p50, ms | 4 | 5 | 1.25 | 6 |", "| 10,000 | p50, ms | 4 | 8, **saturated** in 1 | – | – |",
+		"| unlimited | MB/s | 100 | 80 | 0.8 | – |")
+	contains(t, InShort(rs), "| 80 MB/s | "+rivals[Floor]+": 100 MB/s |", "| saturated |")
 	contains(t, string(Render(append(rs, line(SyncingFloor, "/1000", "p50_ms", 7)))), "| 1,000 | p50, ms | 4 | 5 | 1.25 | 6 | 7 |")
 }

@@ -6,18 +6,14 @@ import (
 )
 
 // KeyedReplicated is the workload that compares three replicas with the floor. Its lines are named
-// KeyedReplicated/RATE, with one of the phases before the slash.
+// KeyedReplicated/RATE, with FirstMinute before the slash for a new cluster.
 const (
 	KeyedReplicated = "keyed-replicated"
-	FirstMinute     = "/first-minute" // of a new cluster
-	WithGroup       = "/group"        // a group consumes the records
+	FirstMinute     = "/first-minute"
 )
 
-// The records a second of [KeyedReplicated], without and with a group. 0 is as many as go.
-var (
-	ReplicaRates = []int{1000, 10000, 20000, 0}
-	GroupRates   = []int{1000, 10000}
-)
+// ReplicaRates are the records a second of [KeyedReplicated]. 0 is unlimited.
+var ReplicaRates = []int{1000, 10000, 20000, 0}
 
 // KeyedPartitions is over how many partitions the published figures of [KeyedReplicated] are.
 const KeyedPartitions = 100
@@ -28,16 +24,18 @@ func (d *writer) besideFloor() {
 	if i := slices.IndexFunc(d.rs, func(l Line) bool { return l.Of == KeyedReplicated && l.Values["partitions"] > 0 }); i >= 0 {
 		partitions = d.rs[i].Values["partitions"]
 	}
-	d.printf("Two franz-go producers send keyed records of 1 kB to %s partitions with `acks=all` and a linger of 5 ms, which latencies include. One cluster takes all rates, for 5 s each: in its first minute, and again after it.\n"+
-		"[The floor](../../test/bench/load/floor.go) does only the unavoidable work: it checks each batch's CRC, appends it to a segment and a journal on all three nodes, and responds after their commits. It never syncs its segments, which a broker must, and that raises its highest throughput.\n\n", short(partitions))
+	d.printf("## What three replicas cost\n\n"+
+		"Three nodes share the machine and its disk, with `min.insync.replicas=2`. They take keyed records for %s partitions at each rate for 5 s: in the cluster's first minute, and again after it. CPU is that of all three. Latencies include waiting for a core.\n\n"+
+		"[The floor](../../test/bench/load/floor.go) is a program that does only the unavoidable work. It checks each batch's CRC, appends it to a segment and a journal on all three nodes, and responds after their commits. It never syncs its segments, which a broker must.\n"+
+		"Apache Kafka has no figure here, since three JVMs under load need six cores.\n\n", short(partitions))
 	header := []string{"records a second", "figure", "the floor", "ottla", "ratio", "ottla's first minute"}
 	syncingFloor := slices.ContainsFunc(d.rs, func(l Line) bool { return l.Broker == SyncingFloor })
 	if syncingFloor {
 		header = append(header, "the floor, syncing its segments")
 	}
 	var rows [][]string
-	add := func(label, phase string, rate int, figures ...[2]string) {
-		warm, early := fmt.Sprint(KeyedReplicated, phase, "/", rate), fmt.Sprint(KeyedReplicated, FirstMinute, phase, "/", rate)
+	add := func(label string, rate int, figures ...[2]string) {
+		warm, early := fmt.Sprint(KeyedReplicated, "/", rate), fmt.Sprint(KeyedReplicated, FirstMinute, "/", rate)
 		if !slices.ContainsFunc(d.rs, func(l Line) bool { return l.Workload == warm }) {
 			return
 		}
@@ -53,16 +51,12 @@ func (d *writer) besideFloor() {
 			rows = append(rows, row)
 		}
 	}
-	cores := [2]string{"broker_cores", "CPU, cores"}
 	for _, rate := range ReplicaRates {
 		if rate == 0 {
-			add("as many as go", "", rate, [2]string{"records_s", "records/s"})
+			add("unlimited", rate, [2]string{"mb_s", "MB/s"})
 		} else {
-			add(short(float64(rate)), "", rate, cores, p50, p99)
+			add(short(float64(rate)), rate, [2]string{"broker_cores", "CPU, cores"}, p50, p99)
 		}
-	}
-	for _, rate := range GroupRates {
-		add(short(float64(rate))+", and a group", WithGroup, rate, cores)
 	}
 	d.table(header, rows)
 }

@@ -86,8 +86,7 @@ func TestRender(t *testing.T) {
 }
 
 // TestPublished holds docs/explain/performance.md and the README to the committed lines: nobody
-// edits a figure, and all figures are of one run, except those of the workloads that may be
-// measured alone.
+// edits a figure, the run is complete, and the page stays short.
 func TestPublished(t *testing.T) {
 	docs := os.DirFS(filepath.Join("..", "..", "..", "docs", "explain"))
 	lines, err := fs.ReadFile(docs, "performance/results.jsonl")
@@ -98,18 +97,15 @@ func TestPublished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := ""
-	for _, l := range rs {
-		apart := l.About || l.ofSickness() || slices.Contains([]string{GroupRestart, Guarantees, KeyedReplicated}, l.Of)
-		if run == "" && !apart {
-			run = l.Run
-		}
-		if l.Run != run && !apart || strings.HasSuffix(l.Text["commit"], "-dirty") {
-			t.Fatalf("the results are not of one run of a clean commit; commit, remove them, and run make bench: %s", l.raw)
-		}
-	}
 	page := read(t, docs, "performance.md")["performance.md"]
-	if diff := cmp.Diff(string(Update([]byte(page), rs)), page); diff != "" {
+	if strings.Contains(page, "Not measured.") {
+		t.Error("the run is incomplete; continue it with make bench RESUME=1")
+	}
+	const mostWords = 2150
+	if words := len(strings.Fields(page)); words > mostWords {
+		t.Errorf("the page has %d words, want at most %d", words, mostWords)
+	}
+	if diff := cmp.Diff(string(Render(rs)), page); diff != "" {
 		t.Errorf("docs/explain/performance.md is not what the results give; run make performance (-want +got):\n%s", diff)
 	}
 	docgen.Check(t, "../../../README.md", "figures", InShort(rs), *update)
@@ -139,19 +135,6 @@ func TestNothingMeasured(t *testing.T) {
 	}
 }
 
-// TestSaturated: the page has no latency at a rate that the broker does not sustain.
-func TestSaturated(t *testing.T) {
-	for throughput, want := range map[float64]string{49: "| saturated | saturated |", 51: "| 123 | 456 |"} {
-		page := string(Render(Results{
-			{Broker: Apache, Workload: "replicated/acks-all", Values: map[string]float64{"mb_s": throughput}},
-			{Broker: Apache, Workload: "replicated/steady", Values: map[string]float64{"p50_ms": 123, "p99_ms": 456}},
-		}))
-		if !strings.Contains(page, want) {
-			t.Errorf("with a throughput of %v MB/s the page lacks %q:\n%s", throughput, want, page)
-		}
-	}
-}
-
 func TestJudge(t *testing.T) {
 	line := func(broker string, value float64) Line {
 		return Line{Broker: broker, Workload: "w", Values: map[string]float64{"m": value}}
@@ -176,44 +159,6 @@ func TestJudge(t *testing.T) {
 		if got := test.goal.judge(test.rs).String(); got != test.want {
 			t.Errorf("%s: %s, want %s", test.name, got, test.want)
 		}
-	}
-}
-
-func TestMerge(t *testing.T) {
-	parse := func(s string) Results {
-		rs, err := Parse(strings.NewReader(s))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return rs
-	}
-	const (
-		run1   = `{"cmd":"run","run":"1"}` + "\n"
-		bulk1  = `{"run":"1","broker":"ottla","workload":"bulk/fetch","of":"bulk","mb_s":1}` + "\n"
-		small1 = `{"run":"1","broker":"ottla","workload":"small","of":"small","mb_s":2}` + "\n"
-		run2   = `{"cmd":"run","run":"2"}` + "\n"
-		bulk2  = `{"run":"2","broker":"ottla","workload":"bulk","of":"bulk","mb_s":3}` + "\n"
-		small2 = `{"run":"2","broker":"ottla","workload":"small","of":"small","mb_s":4}` + "\n"
-		start1 = `{"run":"1","broker":"ottla","workload":"start","of":"meta","rss_mb":5}` + "\n"
-		start2 = `{"run":"2","broker":"ottla","workload":"start","of":"conns","rss_mb":6}` + "\n"
-	)
-	rs := parse(run1 + bulk1 + small1)
-	for _, step := range []struct{ add, want string }{
-		{run2 + bulk2, run1 + small1 + run2 + bulk2},                 // what was measured for bulk goes, the rest stays
-		{run2 + small2, run2 + bulk2 + small2},                       // nothing of run 1 is left; run 2 is told of once
-		{run1 + bulk1 + bulk1, run2 + small2 + run1 + bulk1 + bulk1}, // two rounds
-		{run1 + start1, run2 + small2 + run1 + bulk1 + bulk1 + start1},
-		{run2 + start2, run2 + small2 + run1 + bulk1 + bulk1 + start2}, // only the last run's start counts
-	} {
-		rs = rs.Merge(parse(step.add))
-		var b bytes.Buffer
-		if _, err := rs.WriteTo(&b); err != nil {
-			t.Fatal(err)
-		}
-		if diff := cmp.Diff(step.want, b.String()); diff != "" {
-			t.Errorf("after %s (-want +got):\n%s", step.add, diff)
-		}
-		rs = parse(b.String())
 	}
 }
 

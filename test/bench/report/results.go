@@ -1,8 +1,8 @@
-// Package report turns the raw lines of `make bench` into docs/explain/performance.md and its
-// pictures. It owns the form of the results file, the goals, and what the document says. The
-// program in the folder above measures and writes the files. Everything here is a pure function of
-// the lines, so the document can be made again from the committed ones. Read [Parse], then
-// [Render].
+// Package report turns the raw lines of `make bench` into docs/explain/performance.md, the README's
+// figures and the reports for developers. It owns the form of the results file, the goals, and what
+// the document says. The program in the folder above measures and writes the files. Everything here
+// is a pure function of the lines, so the document can be made again from the committed ones. Read
+// [Parse], then [Render].
 package report
 
 import (
@@ -13,21 +13,26 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // The names that the lines have for who was measured.
 const (
-	Apache  = "apache"         // the yardstick
-	Ottla   = "ottla"          // what is to be judged
-	Cached  = "ottla-cached"   // ottla with ottla.acks.durable=false: acknowledged records may be in the page caches only
-	Syncing = "apache-syncing" // Apache Kafka with flush.messages=1: acknowledged records are on disk
-	Machine = "machine"        // the machine alone: its limits, and sendfile without a broker
-	Client  = "null"           // the client alone, against a broker that stores nothing
-	Probe   = "probe"          // a server that does only what no durable broker can avoid
+	Apache   = "apache"         // the yardstick
+	Ottla    = "ottla"          // what is to be judged
+	Baseline = "baseline"       // an earlier release of ottla, which is never on the page
+	Cached   = "ottla-cached"   // ottla with ottla.acks.durable=false: acknowledged records may be in the page caches only
+	Syncing  = "apache-syncing" // Apache Kafka with flush.messages=1: acknowledged records are on disk
+	Machine  = "machine"        // the machine alone: its limits, and sendfile without a broker
+	Client   = "null"           // the client alone, against a broker that stores nothing
+	Probe    = "probe"          // a server that does only what no durable broker can avoid
 
 	Floor        = "floor"         // three nodes that do only what no three durable replicas can avoid
 	SyncingFloor = "floor-syncing" // the floor, which also syncs its segments
 )
+
+// Start is the workload that starts an empty node and leaves it idle.
+const Start = "start"
 
 // NotDurable is the setting of [Cached].
 const NotDurable = "ottla.acks.durable=false"
@@ -109,51 +114,21 @@ func (rs Results) WriteTo(w io.Writer) (int64, error) {
 	return b.WriteTo(w)
 }
 
-// Merge adds the lines of a later run. They replace everything that was measured for the same
-// workloads, so that figures which are compared come from one run. Most workloads measure the
-// start, too, and only the last run's count. A run without any lines left is forgotten.
-func (rs Results) Merge(later Results) Results {
-	again, used := map[string]bool{}, map[string]bool{}
-	for _, l := range later {
-		if !l.About {
-			again[l.Of] = true
-		}
-	}
-	start := slices.IndexFunc(later, func(l Line) bool { return l.Workload == "start" })
-	replaced := func(l Line) bool {
-		return !l.About && (again[l.Of] || start >= 0 && l.Workload == "start" && l.Run != later[start].Run)
-	}
-	all := slices.Concat(slices.DeleteFunc(slices.Clone(rs), replaced), later)
-	for _, l := range all {
-		if !l.About {
-			used[l.Run] = true
-		}
-	}
-	told := map[string]bool{}
-	return slices.DeleteFunc(all, func(l Line) bool {
-		drop := l.About && (!used[l.Run] || told[l.Run])
-		told[l.Run] = told[l.Run] || l.About
-		return drop
-	})
+// Failed returns the measurements that gave an error instead of values.
+func (rs Results) Failed() Results {
+	return slices.DeleteFunc(slices.Clone(rs), func(l Line) bool { return l.Error == "" })
 }
 
-// workloadsOf returns the workloads that a run has measured, as Markdown. The faults of a sick node
-// are counted and not named.
-func (rs Results) workloadsOf(run string) (names []string) {
-	faults := map[string]bool{}
+// origin returns a sentence with the commit, the rounds and the machine of the results.
+func (rs Results) origin() string {
+	var runs []string
 	for _, l := range rs {
-		switch name := "`" + l.Of + "`"; {
-		case l.Run != run || l.About:
-		case l.ofSickness():
-			faults[l.Of] = true
-		case !slices.Contains(names, name):
-			names = append(names, name)
+		if t := l.Text; l.About {
+			runs = append(runs, fmt.Sprintf("at commit `%s` with `ROUNDS=%s`, on %s cores of %s with %s GB of memory and %s",
+				t["commit"], t["rounds"], t["cores"], t["cpu"], t["memory_gb"], t["filesystem"]))
 		}
 	}
-	if len(faults) > 0 {
-		names = append(names, fmt.Sprintf("%d of the %d faults of a sick node", len(faults), len(Sicknesses())))
-	}
-	return names
+	return "Measured " + strings.Join(runs, "; and ") + "."
 }
 
 // A Stat sums up the rounds of one figure. N is 0 if it was not measured.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // A headline is a row of the README's table. It states its own conditions, since readers take the
@@ -12,59 +11,115 @@ import (
 type headline struct {
 	what                   string
 	unit, metric, workload string
-	theirs, ours           string // the brokers of the two columns
+	rival                  string // the broker that ottla is compared with
 }
 
+// rivals are the names that the README gives to the brokers beside ottla.
+var rivals = map[string]string{
+	Apache:  "Apache Kafka",
+	Syncing: "Apache Kafka with `flush.messages=1`",
+	Floor:   "[a program with only the unavoidable work](docs/explain/performance.md#what-three-replicas-cost)",
+}
+
+const onVolume = "One node on a network volume, where only ottla syncs: "
+
+func defaultsThroughput(l load) headline {
+	return headline{"One node, **default settings**, so only ottla syncs: throughput of " + l.label, "MB/s", "mb_s", l.workload, Apache}
+}
+
+func smallProducer(l load, figure, metric string) headline {
+	return headline{onVolume + figure + " of a small producer beside " + l.label, "ms", metric, l.workload, Apache}
+}
+
+func pause(fault, workload, metric, timeouts string) headline {
+	return headline{"Three nodes, " + fault + ": the longest pause of a producer with " + timeouts, "s", metric, workload, Apache}
+}
+
+const shortTimeouts = "timeouts of 250 ms"
+
+// headlines are the rows that the table always has.
 var headlines = []headline{
-	{"three nodes, three replicas on disk: the most keyed records of 1 kB over 100 partitions", "MB/s", "mb_s", KeyedReplicated + "/0", Floor, Ottla},
-	{"three nodes, three replicas on disk: p50 at 10,000 keyed records a second, with 5 ms of linger", "ms", "p50_ms", KeyedReplicated + "/10000", Floor, Ottla},
-	{"Kafka's producer test, **both brokers sync** before they acknowledge", "MB/s", "mb_s", Guarantees + "/java", Syncing, Ottla},
-	{"Kafka's producer test, **neither broker syncs**", "MB/s", "mb_s", Guarantees + "/java", Apache, Cached},
-	{"Kafka's producer test, **defaults**: only ottla syncs", "MB/s", "mb_s", Guarantees + "/java", Apache, Ottla},
-	{"one producer with five batches of 16 kB in flight, on a network volume (1 ms, 3,000 requests/s, 125 MB/s)", "MB/s", "mb_s", "day-xfs/one-producer", Apache, Ottla},
-	{"p99 of 1,000 keyed records a second on a network volume, beside consumers of old records", "ms", "p99_ms", "day-xfs/readers", Apache, Ottla},
-	{"three nodes, a leader is killed: the longest pause of a producer with timeouts of 250 ms", "s", "gap_s", "failover/kill-leader", Apache, Ottla},
-	{"three nodes, a leader hangs: the longest pause of a producer with the Java client's default timeouts", "s", "java_gap_s", Sickness{Name: Leader + "-frozen"}.Workload(), Apache, Ottla},
-	{"memory of an empty, idle broker", "MB", "rss_mb", "start", Apache, Ottla},
-	{"from a broker's start to the first record stored", "s", "first_produce_s", "start", Apache, Ottla},
+	{"**Three replicas, all synced** before the acknowledgement: throughput of keyed records of 1 kB", "MB/s", "mb_s", KeyedReplicated + "/0", Floor},
+	{"Three replicas, all synced: median latency at 10,000 keyed records a second, with 5 ms of linger", "ms", "p50_ms", KeyedReplicated + "/10000", Floor},
+	{"One node, **both brokers sync** before they acknowledge: throughput of " + guaranteeLoads[0].label, "MB/s", "mb_s", guaranteeLoads[0].workload, Syncing},
+	defaultsThroughput(guaranteeLoads[0]),
+	smallProducer(heavyWork[2], "p99 latency", "p99_ms"),
+	pause(failovers[0].work, failovers[0].workload, "gap_s", shortTimeouts),
+	{"Memory of an empty, idle node", "MB", "rss_mb", Start, Apache},
 }
 
-// InShort returns the table of those few figures that the README shows, and where each was
-// measured. A row without a measurement of ottla is left out.
-func InShort(rs Results) string {
-	text := "| | Apache Kafka | ottla | runs | commit |\n| --- | --- | --- | --- | --- |\n"
-	var machines []string
-	for _, h := range headlines {
-		i := slices.IndexFunc(rs, func(l Line) bool { return l.Broker == h.ours && l.Workload == h.workload && l.Error == "" })
-		if i < 0 {
+// contests returns each throughput, latency and pause that the page has of both brokers with their
+// default settings.
+func contests() []headline {
+	all := []headline{
+		{onVolume + "throughput of " + oneProducer.label, "MB/s", "mb_s", oneProducer.workload, Apache},
+		{onVolume + "median latency of " + manyPartitions.label, "ms", "p50_ms", manyPartitions.workload, Apache},
+		{onVolume + "p99 latency of " + manyPartitions.label, "ms", "p99_ms", manyPartitions.workload, Apache},
+		{"One node: throughput of Kafka's producer test with `acks=1`", "MB/s", "mb_s", guaranteeLoads[0].workload + "-acks-1", Apache},
+	}
+	for _, l := range guaranteeLoads {
+		all = append(all, defaultsThroughput(l))
+	}
+	for _, l := range heavyWork {
+		all = append(all, smallProducer(l, "median latency", "p50_ms"), smallProducer(l, "p99 latency", "p99_ms"), smallProducer(l, "end-to-end p99 latency", "e2e_p99_ms"))
+	}
+	for _, f := range failovers {
+		all = append(all, pause(f.work, f.workload, "gap_s", shortTimeouts))
+	}
+	for _, s := range Sicknesses() {
+		all = append(all, pause(s.String(), s.Workload(), "short_gap_s", shortTimeouts), pause(s.String(), s.Workload(), "java_gap_s", "the Java client's timeouts"))
+	}
+	return all
+}
+
+// furthestBehind returns the contest that ottla loses by the largest factor, if it loses one. It
+// loses most clearly where only the rival sustains a rate.
+func furthestBehind(rs Results) (worst headline, found bool) {
+	largest := 1.0
+	for _, h := range contests() {
+		ours, theirs := rs.atRate(Ottla, h.workload, h.metric), rs.atRate(h.rival, h.workload, h.metric)
+		if theirs.N == 0 {
 			continue
 		}
-		run := rs.about(rs[i].Run)
-		theirs, ours := rs.atRate(h.theirs, h.workload, h.metric), rs.atRate(h.ours, h.workload, h.metric)
-		runs := strconv.Itoa(ours.N + ours.saturated)
-		if n := theirs.N + theirs.saturated; n > 0 && n != ours.N+ours.saturated {
-			runs = fmt.Sprint(n, " and ", runs)
+		if ours.saturated > theirs.saturated {
+			return h, true
 		}
-		left, right := theirs.rounded(h.unit), ours.rounded(h.unit)
-		if h.theirs == Floor {
-			left, right = "not measured", fmt.Sprintf("%s ([floor](docs/explain/performance.md#what-three-replicas-cost): %s)", right, left)
+		if ours.N == 0 {
+			continue
 		}
-		text += fmt.Sprintf("| %s | %s | %s | %s | `%s` |\n", h.what, left, right, runs, run["commit"])
-		if machine := fmt.Sprintf("`%s` on %s cores of %s", run["commit"], run["cores"], run["cpu"]); !slices.Contains(machines, machine) {
-			machines = append(machines, machine)
+		if factor := shortfall(h.metric, ours.Median, theirs.Median); factor > largest {
+			worst, largest = h, factor
 		}
 	}
-	return text + "\n" + strings.TrimSpace(sameGuarantee(rs)+" Measured: "+strings.Join(machines, "; ")+".") + "\n"
+	return worst, largest > 1
 }
 
-// about returns the facts of a run, or nil if the results lack them.
-func (rs Results) about(run string) map[string]string {
-	for _, l := range rs {
-		if l.About && l.Run == run {
-			return l.Text
-		}
+// shortfall returns by what factor a value of a metric is worse than another. Below 1 it is better.
+func shortfall(metric string, ours, theirs float64) float64 {
+	if metric == "mb_s" {
+		return theirs / ours
 	}
-	return nil
+	return ours / theirs
+}
+
+// InShort returns the table of those few figures that the README shows, and where they were
+// measured. Its last row is the one where ottla is furthest behind Apache Kafka.
+func InShort(rs Results) string {
+	rows := slices.Clone(headlines)
+	if worst, found := furthestBehind(rs); found {
+		rows = slices.DeleteFunc(rows, func(h headline) bool { return h == worst })
+		worst.what = "**Where ottla is furthest behind.** " + worst.what
+		rows = append(rows, worst)
+	}
+	text := "| | ottla | compared with |\n| --- | --- | --- |\n"
+	for _, h := range rows {
+		ours, theirs := rs.atRate(Ottla, h.workload, h.metric), rs.atRate(h.rival, h.workload, h.metric)
+		text += fmt.Sprintf("| %s | %s | %s: %s |\n", h.what, ours.rounded(h.unit), rivals[h.rival], theirs.rounded(h.unit))
+	}
+	if summary := sameGuarantee(rs); summary != "" {
+		text += "\n" + summary + "\n"
+	}
+	return text + "\n" + rs.origin() + "\n"
 }
 
 // rounded prints the median with two significant digits, and a unit.

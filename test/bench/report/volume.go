@@ -15,35 +15,54 @@ const DaySegmentMiB = 64
 // IdleCompilers is the share of a core below which a JVM's compiler threads count as idle.
 const IdleCompilers = 0.05
 
-// volume shows what a small producer feels of heavy work on a network volume.
+// heavyWork is what runs beside the small producer on one node.
+var heavyWork = []load{
+	{"nothing", "day-xfs/alone"}, {"a log shipper", "day-xfs/shipper"}, {"consumers of old records", "day-xfs/readers"},
+	{"a backfill", "day-xfs/backfill"}, {"uploads to tiered storage", "day-xfs/uploads"}, {"compaction", "day-xfs/compaction"},
+}
+
+// The loads of small batches on one node.
+var (
+	manyPartitions = load{"keyed records at 5 MB/s for 1,000 partitions", "day-xfs/keyed/1000"}
+	oneProducer    = load{"one producer with five batches of 16 kB in flight", "day-xfs/one-producer"}
+)
+
+// volume shows the workloads on network volumes.
 func (d *writer) volume() {
 	d.printf("## On a network volume\n\n"+
-		"The volume is a model of a cloud's: a loop device over FUSE, with 1 ms for each request. Reads and writes share %s requests and %d MB a second, first come, first served. Its server takes some of the machine's CPU time.\n"+
-		"The producers of keyed records are two franz-go clients with a linger of 5 ms, which send records of 1 kB to random partitions with `acks=all`. Latencies include the linger.\n\n"+
-		"### A small producer beside heavy work\n\n"+
-		"The small producer writes 1,000 keyed records a second to 50 partitions, for 6 s, and a group consumes them. The last column is how much of its throughput the volume moved meanwhile.\n"+
-		"The log shipper writes 80 MB/s with `acks=1`. The backfill writes batches of 500 kB with `acks=all`, as fast as it goes. Four readers read old records that are not in the page cache, and so do uploads and compaction. Segments have %d MiB.\n"+
-		"Apache Kafka has no figure for a backfill, which it would finish in the page cache.\n\n", short(VolumeRequests), VolumeMBs, DaySegmentMiB)
-	work := func(workload string, names ...string) (all []load) {
-		for _, name := range names {
-			all = append(all, load{name, workload + "/" + name})
-		}
-		return all
-	}
-	day := []string{"alone", "shipper", "readers", "backfill", "uploads", "compaction"}
-	figures := [][2]string{p50, p99, {"e2e_p50_ms", "to the consumer: p50"}, {"e2e_p99_ms", "p99"}, {"volume_share", "volume"}}
-	d.printf("One node, on XFS with a read-ahead of 128 KiB:\n\n")
-	d.byParty("beside", work("day-xfs", day...), figures...)
-	d.printf("One node, on ext4 with its journal, and a read-ahead of 2,560 KiB:\n\n")
-	d.byParty("beside", work("day-ext4", day...), figures...)
-	d.printf("Three nodes with three replicas, on XFS. Each volume has %d MB/s, and the small producer writes 200 records a second: at the rates above, two cores have no idle time left.\n"+
-		"In the last row one node has lost all replicas of the backfill, and copies them again. Followers that were evicted or brokers that were demoted: %s.\n\n",
-		SlowVolumeMBs, d.rs.Stat(Ottla, "day-replicated/catch-up/evictions", "evictions"))
-	d.byParty("beside", work("day-replicated", "alone", "backfill", "catch-up"), figures...)
-
-	d.printf("### Small batches\n\nOne node, on XFS. The one producer has the Java client's window: five batches of 16 kB in flight, for one partition.\n\n")
+		"The volume is a model of a cloud's, with XFS. Each request takes 1 ms. Reads and writes share %s requests and %d MB a second, in the order of their arrival.\n\n",
+		short(VolumeRequests), VolumeMBs)
+	d.besideHeavyWork()
+	d.printf("### Small batches\n\nOne node. The single producer has the Java client's window, and writes to one partition. It waits for the volume with each batch, unless the broker does not sync.\n\n")
 	d.compare([]comparison{
-		{"day-xfs/keyed/1000", "keyed records at 5 MB/s over 1,000 partitions", [][2]string{p50, p99, {"disk_writes_s", "writes/s"}}},
-		{"day-xfs/one-producer", "one producer", [][2]string{{"mb_s", "MB/s"}, p50}},
+		{manyPartitions.workload, manyPartitions.label, [][2]string{p50, p99, {"disk_writes_s", "disk writes/s"}}},
+		{oneProducer.workload, oneProducer.label, [][2]string{{"mb_s", "MB/s"}}},
 	})
+	d.besideJob()
+}
+
+func (d *writer) besideHeavyWork() {
+	d.printf("### A small producer beside heavy work\n\n"+
+		"The small producer writes 1,000 keyed records a second to 50 partitions of one node for 6 s, and a group consumes them. The last column is the share of the volume's throughput that was used.\n\n"+
+		"The log shipper writes 80 MB/s with `acks=1`. The backfill writes batches of 500 kB at full speed. Old records are not in the page cache, and segments have %d MiB.\n"+
+		"Apache Kafka has no figure from the backfill on, since it would finish that in the page cache.\n\n", DaySegmentMiB)
+	figures := [][2]string{p50, p99, {"e2e_p99_ms", "p99 to the consumer, ms"}, {"volume_share", "volume"}}
+	d.byParty("beside", heavyWork, figures...)
+	evictions := func(workload string) Stat { return d.rs.Stat(Ottla, workload+"/evictions", "evictions") }
+	d.printf("The next table is of three nodes with three replicas. So that the cores keep some idle time, each volume has %d MB/s and the small producer writes 200 records a second. In the catch-up, one node has lost the backfill and copies it again.\n\n", SlowVolumeMBs)
+	d.byParty("beside", []load{{"nothing", "day-replicated/alone"}, {"a backfill", "day-replicated/backfill"}, {"a catch-up", "day-replicated/catch-up"}}, figures...)
+	d.printf("[Evictions of followers and demotions of brokers](sick-brokers.md): %s by the end of the backfill, and %s by the end of the catch-up.\n\n",
+		evictions("day-replicated"), evictions("day-replicated/catch-up"))
+}
+
+func (d *writer) besideJob() {
+	d.printf("### Beside a batch job\n\nProducers write 20 MB/s to one node for 20 s. [The job](../howto/batch-jobs.md) compresses files with gzip on all cores, writes to the same volume, and syncs its output.\n\n")
+	var rows [][]string
+	for _, l := range []load{{"no job", "beside/alone"}, {"the job under `ottla beside`", "beside"}, {"the job on its own", "beside/plain"}} {
+		stat := func(metric string) Stat { return d.rs.Stat(Ottla, l.workload, metric) }
+		if busy := stat("machine_busy"); busy.N > 0 {
+			rows = append(rows, []string{l.label, busy.times(100).String(), stat("p50_ms").String(), stat("p99_ms").String(), stat("max_ms").String()})
+		}
+	}
+	d.table([]string{"", "machine busy, %", p50[1], p99[1], "max, ms"}, rows)
 }

@@ -71,8 +71,8 @@ func (d *writer) compare(all []comparison) {
 // tried.
 func (d *writer) failures() {
 	var rows [][]string
-	for _, l := range d.rs {
-		if l.Error != "" {
+	for _, l := range d.rs.Failed() {
+		if l.Broker != Baseline {
 			rows = append(rows, []string{l.Workload, l.Broker, l.Text["round"], strings.ReplaceAll(strings.ReplaceAll(l.Error, "|", "\\|"), "\n", " ")})
 		}
 	}
@@ -80,4 +80,42 @@ func (d *writer) failures() {
 		d.printf("## Failed\n\n")
 		d.table([]string{"workload", "", "round", "why"}, rows)
 	}
+}
+
+// p50 and p99 are figures of latency.
+var p50, p99 = [2]string{"p50_ms", "p50, ms"}, [2]string{"p99_ms", "p99, ms"}
+
+// parties are the brokers with the names that the document gives them.
+var parties = []struct{ broker, name string }{{Apache, "Apache"}, {Ottla, "ottla"}, {Cached, "ottla, not durable"}}
+
+// A load is a workload, with its label in a table.
+type load struct{ label, workload string }
+
+// byParty prints a row for each load and each broker that was measured under it. title heads the
+// labels, and each figure is a metric with its heading.
+func (d *writer) byParty(title string, loads []load, figures ...[2]string) {
+	header := []string{title, ""}
+	for _, f := range figures {
+		header = append(header, f[1])
+	}
+	var rows [][]string
+	for _, l := range loads {
+		for _, b := range parties {
+			if d.rs.Stat(b.broker, l.workload, "wall_s").N == 0 && d.rs.Stat(b.broker, l.workload, figures[0][0]).N == 0 {
+				continue
+			}
+			row := []string{l.label, b.name}
+			if d.rs.Stat(b.broker, l.workload, "saturated").N > 0 {
+				row[1] += " (**saturated**)"
+			}
+			if d.rs.Stat(b.broker, l.workload, "machine_stolen").Max > MostStolen {
+				row[1] += " (**disturbed**)"
+			}
+			for _, f := range figures {
+				row = append(row, d.rs.Stat(b.broker, l.workload, f[0]).String())
+			}
+			rows = append(rows, row)
+		}
+	}
+	d.table(header, rows)
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command tables measures ottla's Iceberg tables, and prints the results. `make bench-tables` runs
-// it, and docs/explain/performance.md has the method.
+// it, and test/bench/README.md has the method.
 //
 // Each part has a file of its name. table.go and sink.go have the two writers of tables, and
 // events.go has the records.

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command zones counts the bytes that cross zones in a cluster of three, and prints the results.
-// `make bench-zones` runs it, and docs/explain/performance.md has the method.
+// `make bench-zones` runs it, and docs/reference/tuning.md has the method.
 package main
 
 import (
