@@ -36,6 +36,16 @@ func (f *file) read() (items []*item, corrupt int, err error) {
 	return items, corrupt, nil
 }
 
+// canAppend reports whether lines can be added at size. Somebody may have moved or emptied the
+// file, as logrotate does.
+func (f *file) canAppend() bool {
+	if !f.isAppendable {
+		return false
+	}
+	info, err := f.fs.Stat(f.path)
+	return err == nil && info.Size() == f.size
+}
+
 // append adds lines to the file, and syncs it.
 func (f *file) append(lines []byte) error {
 	out, err := f.fs.OpenReadWrite(f.path)

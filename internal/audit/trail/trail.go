@@ -266,7 +266,7 @@ func (t *Trail) write() (err error) {
 	if len(items) == 0 {
 		return nil
 	}
-	if lines := encode(items); f.isAppendable && f.size+int64(len(lines)) <= 2*t.o.MaxBytes {
+	if lines := encode(items); f.size+int64(len(lines)) <= 2*t.o.MaxBytes && f.canAppend() {
 		err = f.append(lines)
 	} else {
 		items, next, _ = t.after(0, math.MaxInt64)

@@ -315,3 +315,22 @@ func TestReplicate(t *testing.T) {
 		}
 	})
 }
+
+// TestFileIsTakenAway: an operator or logrotate changes the file while the node runs.
+func TestFileIsTakenAway(t *testing.T) {
+	for name, take := range map[string]func(disk *vfs.Mem) error{
+		"moved":   func(disk *vfs.Mem) error { return disk.Rename(path, path+".1") },
+		"emptied": func(disk *vfs.Mem) error { return vfs.WriteFileAtomic(disk, path, nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := newDisk(t)
+			tr := open(1, disk)
+			deleteTopics(tr, "vera", "a", "b")
+			must(t, tr.Flush())
+			must(t, take(disk))
+			deleteTopics(tr, "vera", "c")
+			must(t, tr.Flush())
+			expect(t, open(1, disk), audit.Filter{}, "c b a")
+		})
+	}
+}
