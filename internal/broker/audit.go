@@ -12,6 +12,7 @@ import (
 	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/protocol"
+	"ottla/internal/replica"
 	"ottla/internal/transport"
 )
 
@@ -79,16 +80,35 @@ func appendChanged(entries []audit.Entry, e audit.Entry) []audit.Entry {
 	return append(entries, e)
 }
 
+// isInDoubt reports whether a write to __remote_log_metadata may take effect although its request
+// has failed with a code.
+func isInDoubt(code int16) bool {
+	return code == kerr.UnknownServerError.Code || kerr.IsRetriable(kerr.ErrorForCode(code))
+}
+
+// A trim is what a DeleteRecords request wants of one partition.
+type trim struct {
+	part          *replica.Partition
+	start, wanted int64 // log start offsets
+	isTiered      bool  // and this broker leads it
+}
+
 func (b *Broker) auditTrim(ctx context.Context, req *kmsg.DeleteRecordsRequest) outcome {
-	starts := map[string]int64{} // of the partitions that the request may trim
+	trims := map[string]trim{} // of the partitions that the request may trim
 	for _, t := range req.Topics {
 		if !b.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Delete, t.Topic) {
 			continue
 		}
 		for _, p := range t.Partitions {
-			if part, err := b.Replicas.GetByName(t.Topic, p.Partition); err == nil && (p.Offset < 0 || p.Offset > part.LogStartOffset()) {
-				starts[partitionName(t.Topic, p.Partition)] = part.LogStartOffset()
+			part, err := b.Replicas.GetByName(t.Topic, p.Partition)
+			if err != nil || p.Offset >= 0 && p.Offset <= part.LogStartOffset() {
+				continue
 			}
+			if p.Offset < 0 {
+				p.Offset = part.HighWatermark()
+			}
+			log, _, leads := part.Leadership()
+			trims[partitionName(t.Topic, p.Partition)] = trim{part, part.LogStartOffset(), p.Offset, leads && log.Remote().IsTiered()}
 		}
 	}
 	return func(resp kmsg.Response) (entries []audit.Entry) {
@@ -96,14 +116,18 @@ func (b *Broker) auditTrim(ctx context.Context, req *kmsg.DeleteRecordsRequest) 
 			e := audit.New("trim", audit.Topic, t.Topic)
 			for _, p := range t.Partitions {
 				name := partitionName(t.Topic, p.Partition)
-				before, asked := starts[name]
-				part, err := b.Replicas.GetByName(t.Topic, p.Partition)
-				if !asked || err != nil || p.ErrorCode == kerr.NotLeaderForPartition.Code {
+				asked, ok := trims[name]
+				if !ok {
 					continue
 				}
-				// The offset is raised also if the request then times out.
-				e.Add(name, audit.Value(before), audit.Value(part.LogStartOffset()))
-				delete(starts, name)
+				delete(trims, name)
+				switch start := asked.part.LogStartOffset(); {
+				case start > asked.start && p.ErrorCode != kerr.NotLeaderForPartition.Code: // also if the followers time out
+					e.Add(name, audit.Value(asked.start), audit.Value(start))
+				case asked.isTiered && isInDoubt(p.ErrorCode):
+					e.Add(name, audit.Value(asked.start), audit.Value(asked.wanted))
+					e.Unconfirmed = true
+				}
 			}
 			entries = appendChanged(entries, e)
 		}
@@ -119,6 +143,11 @@ func (b *Broker) auditUndelete(_ context.Context, req *protocol.UndeleteRecordsR
 	return func(resp kmsg.Response) []audit.Entry {
 		for _, p := range resp.(*protocol.UndeleteRecordsResponse).Partitions {
 			e.Add(partitionName(e.Topic, p.Partition), audit.Value(p.PreviousStartOffset), audit.Value(p.LogStartOffset))
+			// An error without a message has come before the attempt.
+			e.Unconfirmed = e.Unconfirmed || p.ErrorMessage != "" && isInDoubt(p.ErrorCode)
+		}
+		if e.Unconfirmed {
+			return []audit.Entry{e}
 		}
 		return appendChanged(nil, e)
 	}
@@ -195,7 +224,7 @@ func (b *Broker) auditMarkers(ctx context.Context, req *kmsg.WriteTxnMarkersRequ
 	}
 }
 
-func (b *Broker) auditTable(_ context.Context, req *protocol.AlterTableRequest) outcome {
+func (b *Broker) auditTable(ctx context.Context, req *protocol.AlterTableRequest) outcome {
 	if req.ValidateOnly {
 		return nil
 	}
@@ -208,10 +237,14 @@ func (b *Broker) auditTable(_ context.Context, req *protocol.AlterTableRequest) 
 	if req.Remedy != "" {
 		e.Add("remedy", nil, audit.Value(req.Remedy))
 	}
+	// The broker repeats a request during an election. If its first attempt has ended a table or a
+	// rebuild, the controller refuses the second.
+	mayBeRefusedOnceDone := before != nil && (req.Op == protocol.DeleteTable || req.Op == protocol.CancelRebuild && before.IsRebuilding()) &&
+		b.Tables.MayChange(auth.Quietly(ctx), req.Spec.Name)
 	return func(answer kmsg.Response) []audit.Entry {
 		resp := answer.(*protocol.AlterTableResponse)
 		switch {
-		case resp.ErrorCode == kerr.RequestTimedOut.Code:
+		case resp.ErrorCode == kerr.RequestTimedOut.Code, resp.ErrorCode == kerr.NotController.Code, resp.ErrorCode != 0 && mayBeRefusedOnceDone:
 			e.Unconfirmed = true
 		case resp.ErrorCode != 0:
 			return nil

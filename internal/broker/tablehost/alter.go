@@ -42,6 +42,12 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (r
 	return resp, err
 }
 
+// MayChange reports whether a table exists, and the session in ctx may change it.
+func (s *Service) MayChange(ctx context.Context, name string) bool {
+	_, err := s.changeable(ctx, name)
+	return err == nil
+}
+
 // changeable returns the id of a table that the session in ctx may change.
 func (s *Service) changeable(ctx context.Context, name string) (string, error) {
 	img := s.o.View.Image()

@@ -42,13 +42,19 @@ func (s *Server) describeAudit(ctx context.Context, req *protocol.DescribeAuditR
 	return &protocol.DescribeAuditResponse{Entries: encoded, More: more}
 }
 
-// auditVoters records a change of the voters, which causes no metadata record. before is the result
-// of voterIDs before it, and code the error of the request.
-func (s *Server) auditVoters(ctx context.Context, action string, voter quorum.Replica, before []int32, code int16) {
-	e := audit.New(action, audit.Controller, fmt.Sprint(voter.NodeID))
-	if e.Unconfirmed = code == kerr.RequestTimedOut.Code; code == 0 || e.Unconfirmed {
-		list := func(ids []int32) *string { return new(strings.Trim(fmt.Sprint(ids), "[]")) }
-		e.Add("voters", list(before), list(s.voterIDs()))
-		s.o.Audit.Record(ctx, e)
+// auditVoters is called before a change of the voters, which causes no metadata record. It returns
+// the function that records the change, given the error code of the request.
+func (s *Server) auditVoters(ctx context.Context, action string, voter quorum.Replica) (record func(code int16)) {
+	voters := func() *string { return new(strings.Trim(fmt.Sprint(s.voterIDs()), "[]")) }
+	e, before := audit.New(action, audit.Controller, fmt.Sprint(voter.NodeID)), voters()
+	_, wasActive := s.controller.Active()
+	return func(code int16) {
+		// The next leader may commit what a deposed one has proposed. To remove itself, a leader
+		// only hands over.
+		isDeposed := code == kerr.NotController.Code && wasActive && voter.NodeID != s.view.NodeID
+		if e.Unconfirmed = isDeposed || code == kerr.RequestTimedOut.Code; code == 0 || e.Unconfirmed {
+			e.Add("voters", before, voters())
+			s.o.Audit.Record(ctx, e)
+		}
 	}
 }

@@ -23,18 +23,18 @@ func (s *Server) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest
 	for _, l := range req.Listeners {
 		r.Endpoints = append(r.Endpoints, quorum.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
 	}
-	resp, before := req.ResponseKind().(*kmsg.AddRaftVoterResponse), s.voterIDs()
+	resp, record := req.ResponseKind().(*kmsg.AddRaftVoterResponse), s.auditVoters(ctx, "add-voter", r)
 	resp.ErrorCode, resp.ErrorMessage = s.changeVoters(ctx, req.ClusterID, req.TimeoutMillis, func(ctx context.Context) error { return s.voter.AddVoter(ctx, r) })
-	s.auditVoters(ctx, "add-voter", r, before, resp.ErrorCode)
+	record(resp.ErrorCode)
 	return resp
 }
 
 // removeRaftVoter takes the vote from a controller.
 func (s *Server) removeRaftVoter(ctx context.Context, req *kmsg.RemoveRaftVoterRequest) *kmsg.RemoveRaftVoterResponse {
 	r := quorum.Replica{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}
-	resp, before := req.ResponseKind().(*kmsg.RemoveRaftVoterResponse), s.voterIDs()
+	resp, record := req.ResponseKind().(*kmsg.RemoveRaftVoterResponse), s.auditVoters(ctx, "remove-voter", r)
 	resp.ErrorCode, resp.ErrorMessage = s.changeVoters(ctx, req.ClusterID, 0, func(ctx context.Context) error { return s.voter.RemoveVoter(ctx, r) })
-	s.auditVoters(ctx, "remove-voter", r, before, resp.ErrorCode)
+	record(resp.ErrorCode)
 	return resp
 }
 
