@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 func (r *Registry) Execute(ctx context.Context, c *state.Command) (state.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
+	var inDoubt error // of the last attempt whose outcome is unknown
 	for {
 		var result state.Result
 		var err error
@@ -27,13 +29,16 @@ func (r *Registry) Execute(ctx context.Context, c *state.Command) (state.Result,
 		} else {
 			result, err = r.forward(ctx, c)
 		}
-		if err == nil {
-			return result, nil
+		if _, decided := errors.AsType[*state.Error](err); decided || err == nil {
+			result.Existed = result.Existed && inDoubt == nil
+			return result, err
+		}
+		if !errors.Is(err, ErrNoLeader) {
+			inDoubt = err
 		}
 		// A registration is idempotent, so it is also retried if its outcome is unknown.
-		_, decided := errors.AsType[*state.Error](err)
-		if decided || !errors.Is(err, ErrNoLeader) && c.Op != state.Register || sleep.For(ctx, backoff) != nil {
-			return result, unavailable("write", err)
+		if inDoubt != nil && c.Op != state.Register || sleep.For(ctx, backoff) != nil {
+			return result, unavailable("write", cmp.Or(inDoubt, err))
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (c change) entries(result state.Result, err error) []audit.Entry {
 	if e.Unconfirmed = mayTakeEffect(err); e.Unconfirmed {
 		return []audit.Entry{e}
 	}
-	if err != nil {
+	if err != nil || result.Existed {
 		return nil
 	}
 	switch c.command.Op {

@@ -3,14 +3,17 @@ package rest_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"ottla/internal/audit"
 	"ottla/internal/auth"
+	"ottla/internal/schema/registry"
 	"ottla/internal/schema/registry/rest"
 )
 
@@ -57,5 +60,55 @@ func TestEveryWriteIsAudited(t *testing.T) {
 	}
 	if len(untested) > 0 {
 		t.Errorf("no step shows an entry of the audit trail for %q", untested)
+	}
+}
+
+const registration = "POST /subjects/t-value/versions {\"schema\":`\"int\"`}"
+
+// auditedHandler returns the handler of one broker, which appends its entries to trail.
+func auditedHandler(log registry.Log, trail *[]audit.Entry) *rest.Handler {
+	o := optionsOf(log, auth.AllowAll)
+	o.Audit = func(_ context.Context, entries ...audit.Entry) { *trail = append(*trail, entries...) }
+	return rest.New(o)
+}
+
+// TestRacingRegistrations: producers register at their start, often the same schema at once. Only
+// one of them makes a change.
+func TestRacingRegistrations(t *testing.T) {
+	var trail []audit.Entry
+	log := newMemoryLog()
+	first, lagging := auditedHandler(log, &trail), auditedHandler(log, &trail)
+	send(lagging, "GET /subjects")
+	for _, h := range []*rest.Handler{first, lagging} {
+		if status, response := send(h, registration); status != 200 || len(trail) != 1 {
+			t.Errorf("the response is %s, and the trail has %+v", response, trail)
+		}
+	}
+}
+
+// A deposedLog stores one batch, but loses its leadership before it learns that.
+type deposedLog struct {
+	*memoryLog
+	isReelected bool
+}
+
+func (l deposedLog) Leadership() (int32, bool) { return 0, l.end == 0 || l.isReelected }
+
+func (l deposedLog) Append(ctx context.Context, batch []byte, epoch int32) (int64, error) {
+	_, err := l.memoryLog.Append(ctx, batch, epoch)
+	return 0, cmp.Or(err, errors.New("the replica no longer leads"))
+}
+
+// TestRepeatedRegistration: the first attempt takes effect, and the next finds either no leader or
+// the schema.
+func TestRepeatedRegistration(t *testing.T) {
+	for _, isReelected := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var trail []audit.Entry
+			_, response := send(auditedHandler(deposedLog{newMemoryLog(), isReelected}, &trail), registration)
+			if len(trail) != 1 || trail[0].Unconfirmed == isReelected {
+				t.Errorf("the response is %s, and the trail has %+v", response, trail)
+			}
+		})
 	}
 }

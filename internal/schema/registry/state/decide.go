@@ -56,6 +56,7 @@ type Command struct {
 // A Result is the outcome of a [Command]. It is forwarded likewise.
 type Result struct {
 	Version *Version `json:"version,omitempty"` // that was registered, now or earlier
+	Existed bool     `json:"existed,omitempty"` // Version is not this command's; release 0.11.0 does not say
 	Deleted []int32  `json:"deleted,omitempty"` // the numbers of the deleted versions
 	Config  Config   `json:"config,omitzero"`   // that was set or deleted
 	Mode    Mode     `json:"mode,omitempty"`    // likewise

@@ -34,7 +34,7 @@ func (s *State) register(c *Command, cache *formats.Cache) ([]Record, Result, er
 			return nil, Result{}, Errorf(InvalidSchema, "%v. To import it as it is, upgrade all nodes, and run 'ottla cluster upgrade'.", err)
 		}
 	} else if v != nil || err != nil {
-		return nil, Result{Version: v}, err
+		return nil, Result{Version: v, Existed: v != nil}, err
 	}
 	switch err = s.checkWritable(c.Scope); {
 	case err != nil:
