@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -88,7 +89,7 @@ func (m *signInMemory) isNew(who audit.Actor) bool {
 // noteCredentials records that a request's password, token or certificate was accepted for a user,
 // or refused. A refusal names no user: people type passwords where the name belongs.
 func (g *gate) noteCredentials(r *http.Request, user string, refusal error) {
-	if r.Context().Err() != nil { // the check was interrupted
+	if errors.Is(refusal, context.Canceled) { // the check was interrupted
 		return
 	}
 	method, address := audit.MethodOf(r.Header.Get("Authorization")), senderOf(r).address.String()

@@ -115,9 +115,8 @@ func (u *ConsoleUsers) Check(ctx context.Context, user, password string) error {
 		<-u.checking
 		if !right {
 			// All failures take the same time: it must not tell which users there are.
-			if err := sleep.For(ctx, time.Until(began.Add(u.view.Static.Duration("connection.failed.authentication.delay.ms")))); err != nil {
-				return err
-			}
+			// A client that does not wait is refused all the same.
+			_ = sleep.For(ctx, time.Until(began.Add(u.view.Static.Duration("connection.failed.authentication.delay.ms"))))
 			return ErrNotKnown
 		}
 		u.remember(key)

@@ -1,8 +1,11 @@
 package security
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ottla/internal/auth/sasl"
@@ -29,4 +32,18 @@ func TestUnknownVisitor(t *testing.T) {
 	if check < hash/20 {
 		t.Errorf("an unknown user is refused in %s, and a hash takes %s", check, hash)
 	}
+}
+
+// TestImpatientGuess: a refusal is late, so a client that guesses need not wait for it. It must
+// still be a refusal, or the audit trail would lack it.
+func TestImpatientGuess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, logger := view.New(configtest.Parse(t, nil), ""), slog.New(slog.DiscardHandler)
+		users := NewConsoleUsers(v, NewAuthenticator(v, logger), NewAuthorizer(v, logger))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if err := users.Check(ctx, "vera", "guess"); !errors.Is(err, ErrNotKnown) {
+			t.Errorf("the error is %v", err)
+		}
+	})
 }
