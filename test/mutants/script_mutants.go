@@ -559,4 +559,16 @@ var scriptMutants = []mutant{
 		new:    "t.add(items[:0]...); first == 1",
 		script: "audit-trail-outlasts-disks.txt",
 	},
+	{
+		name: "the controller ignores the groups in an Envelope", file: "internal/controller/client/envelope.go",
+		old:    "Groups:    groups,",
+		new:    "Groups:    groups[:0],",
+		script: "group-acls-outlast-snapshots.txt",
+	},
+	{
+		name: "a snapshot lacks the groups of delegation tokens", file: "internal/metadata/snapshot.go",
+		old:    "emit(TokenGroupsRecord(id, groups))",
+		new:    "_, _ = id, groups",
+		script: "group-acls-outlast-snapshots.txt",
+	},
 }

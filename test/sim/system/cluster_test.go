@@ -94,6 +94,7 @@ type cluster struct {
 	net      *network
 	store    *sharedStore
 	logins   bool       // brokers authenticate to each other
+	members  bool       // brokers have a listener for the members of an identity provider's groups
 	registry bool       // brokers serve the schema registry
 	metrics  bool       // nodes register their metrics
 	machines []*machine // by id, from 1 on
@@ -118,6 +119,7 @@ type cluster struct {
 //	dns     a restarted node has a new address, and its name leads to the old one for so long
 //	defaults   failures are detected with the default settings
 //	logins  brokers authenticate to each other, on a listener of their own; so may the guest
+//	members    brokers read the groups of OAUTHBEARER's tokens, on a listener of its own
 //	registry   brokers serve the schema registry
 //	metrics    nodes register their metrics, so that measure can count them
 //	sources    "old" or "edited", see disguiseSource
@@ -129,6 +131,9 @@ func newCluster(spec args, net *network, store *sharedStore, o observer) *cluste
 	}
 	c.name, c.net, c.registry = cmp.Or(spec.text("name"), firstCluster), net, spec.bool("registry")
 	c.metrics, c.sources, c.dns = spec.bool("metrics"), spec.text("sources"), spec.duration("dns")
+	if c.members = spec.bool("members"); c.members {
+		maps.Copy(c.settings, memberSettings)
+	}
 	c.settings[clusterIDKey] = c.name + c.settings[clusterIDKey][1:]
 	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
 		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))
@@ -207,6 +212,10 @@ func (c *cluster) properties(m *machine) map[string]string {
 		p["listener.security.protocol.map"] += ",BROKERS:SASL_PLAINTEXT"
 		p["inter.broker.listener.name"], p["sasl.enabled.mechanisms"], p["sasl.mechanism.inter.broker.protocol"] = "BROKERS", "PLAIN", "PLAIN"
 		p["listener.name.brokers.plain.sasl.jaas.config"] = `org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret" user_guest="secret";`
+	}
+	if c.members && m.isBroker() {
+		listeners = append(listeners, "MEMBERS://"+m.host+memberPort)
+		p["listener.security.protocol.map"] += ",MEMBERS:SASL_PLAINTEXT"
 	}
 	if c.registry && m.isBroker() {
 		p["ottla.schema.registry.listener"] = m.host + registryPort

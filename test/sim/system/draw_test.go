@@ -52,6 +52,7 @@ func drawPlan(seed uint64) plan {
 	}
 	d.drawIdle()
 	d.drawDNS()
+	d.drawMembers()
 	d.sort()
 	return d.plan
 }

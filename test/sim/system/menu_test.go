@@ -110,6 +110,7 @@ var menu = []operation{
 	{"inspect", adminOp, 1, "broker", drawInspect, inspectBroker},
 	{"audit-trail", adminOp, 2, "broker", drawInspect, changeAudited},
 	{"acl", adminOp, 1, "topic undo", drawACL, allowReading},
+	{"members", adminOp, 0, "broker", nil, grantToGroups},
 	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
 	{"lower-default", adminOp, 0, "topic", nil, lowerDefault},
 	{"user", adminOp, 1, "iterations undo", drawUser, setUser},

@@ -48,7 +48,7 @@ type args []string
 
 // The arguments of the lines that are not steps.
 const (
-	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults logins registry metrics sources"
+	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults logins members registry metrics sources"
 	topicUsage   = "name replicas partitions keys segment padded epoch"
 )
 
@@ -243,6 +243,7 @@ func TestPlanShares(t *testing.T) {
 			"a long absence":         has(func(s step) bool { return s.text("node") != "" && s.duration("for") > longAbsence }),
 			"new addresses":          p.cluster.duration("dns") > 0 && p.hasAny(replacing...),
 			"large records":          has(func(s step) bool { return s.int("bytes") > 0 }),
+			"ACLs of groups":         p.hasAny("members"),
 			"five batches in flight": has(func(s step) bool { return s.int("inflight") == 5 }),
 		} {
 			if holds {
@@ -251,7 +252,7 @@ func TestPlanShares(t *testing.T) {
 		}
 	}
 	t.Logf("of %d plans: %v", plans, counts)
-	for name, percent := range map[string]int{"the usual layout": 47, "a power failure in it": 10, "a long absence": 4, "new addresses": 8, "large records": 5, "five batches in flight": 20} {
+	for name, percent := range map[string]int{"the usual layout": 47, "a power failure in it": 10, "a long absence": 4, "new addresses": 8, "large records": 5, "ACLs of groups": 5, "five batches in flight": 20} {
 		if counts[name] < plans*percent/100 {
 			t.Errorf("%d of %d plans have %s, want at least %d %%", counts[name], plans, name, percent)
 		}
