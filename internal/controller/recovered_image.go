@@ -35,6 +35,7 @@ func RecoveredImage(img *metadata.Image, survivor int32, first quorum.SnapshotID
 			r.BrokerEpoch, r.IncarnationID, r.Fenced, r.InControlledShutdown = first.EndOffset-1, uuid.Random(), true, false
 		case *records.ProducerIdsRecord:
 			r.NextProducerID = min(r.NextProducerID, math.MaxInt64-producerIDGap) + producerIDGap
+			r.OttlaFirstIDs = nil // any topic may have been deleted since
 		case *records.PartitionRecord:
 			if max(r.LeaderEpoch, r.PartitionEpoch) > math.MaxInt32-2*quorum.EpochGap {
 				err = cmp.Or(err, fmt.Errorf("the epochs of %s-%d are too high to be raised by %d", img.Topic(r.TopicID).Name, r.PartitionID, quorum.EpochGap))

@@ -114,7 +114,7 @@ func (d *Delta) replay(m records.Message) error {
 	case *records.FeatureLevelRecord:
 		d.setFeature(r.Name, r.FeatureLevel)
 	case *records.ProducerIdsRecord:
-		d.next.NextProducerID = r.NextProducerID
+		d.setProducerIDs(r)
 	default:
 		return d.replaySecurity(m)
 	}

@@ -62,6 +62,7 @@ type Image struct {
 
 	tokenGroups   persistent.SortedMap[string, []string] // by token id; only of tokens that exist
 	endedSessions persistent.SortedMap[string, int64]    // when each began, by its id
+	firstIDs      persistent.SortedMap[int64, int64]     // see first_producer_ids.go; it always has allTopics
 }
 
 // Empty is the image of an empty log.
@@ -86,6 +87,7 @@ var Empty = &Image{
 	usage:          persistent.NewSortedMapFunc[account, int64](compareAccounts, nil),
 	tokenGroups:    persistent.NewSortedMap[string, []string](nil),
 	endedSessions:  persistent.NewSortedMap[string, int64](nil),
+	firstIDs:       persistent.NewSortedMap(map[int64]int64{allTopics: 0}),
 }
 
 // MetadataVersion returns the finalized level of metadata.version, or 0.

@@ -350,7 +350,9 @@ func TestApache(t *testing.T) {
 		if _, err := fromLog.Batch(b); err != nil {
 			t.Fatal(err)
 		}
-		same = same || slices.Equal(dump(fromLog.Image()), want)
+		img := *fromLog.Image()
+		img.firstIDs = fromSnapshot.Image().firstIDs // Apache's snapshot has none
+		same = same || slices.Equal(dump(&img), want)
 	})
 	if !same {
 		t.Errorf("at no offset was the log at the snapshot's state: %s", cmp.Diff(want, dump(fromLog.Image())))

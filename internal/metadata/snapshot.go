@@ -48,7 +48,7 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 		q.records(emit)
 	}
 	if img.NextProducerID >= 0 {
-		emit(&records.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: img.NextProducerID})
+		emit(img.producerIDsRecord())
 	}
 	for a := range img.ACLs() {
 		emit(a)

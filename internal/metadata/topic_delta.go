@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/persistent"
 	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -65,6 +66,7 @@ func (d *Delta) deleteTopic(id uuid.UUID) error {
 	c.deleted, c.partitions = true, nil
 	d.deleteConfig(TopicResource(c.name()))
 	d.disown(Object{topicClass, c.name()})
+	d.noteLostBatches(c.name(), allPartitions)
 	return nil
 }
 
@@ -92,6 +94,9 @@ func (d *Delta) setPartition(r *records.PartitionRecord) error {
 	if old := c.partition(r.PartitionID); old != nil {
 		p.Mirrored, p.Lineage = old.Mirrored, old.Lineage
 	}
+	if p.LeaderRecoveryState == Recovering { // it is restored from remote storage
+		d.noteLostBatches(c.name(), r.PartitionID)
+	}
 	c.set(r.PartitionID, p)
 	return nil
 }
@@ -101,13 +106,16 @@ func (d *Delta) changePartition(r *records.PartitionChangeRecord) error {
 	if c == nil {
 		return errNoTopic
 	}
-	p := c.partition(r.PartitionID)
-	if p == nil {
+	old := c.partition(r.PartitionID)
+	if old == nil {
 		return fmt.Errorf("topic %s has no such partition", c.name())
 	}
-	p, err := p.changedBy(r)
+	p, err := old.changedBy(r)
 	if err != nil {
 		return err
+	}
+	if mayHaveLostRecords(old, p) {
+		d.noteLostBatches(c.name(), r.PartitionID)
 	}
 	c.set(r.PartitionID, p)
 	return nil
@@ -125,7 +133,9 @@ func (d *Delta) extendPartition(key string, set func(*Partition)) error {
 	}
 	if c := d.topic(topicID); c != nil && c.partition(int32(id)) != nil {
 		next := *c.partition(int32(id))
-		set(&next)
+		if set(&next); next.Mirrored.In(protocol.PhaseTruncating) {
+			d.noteLostBatches(c.name(), int32(id))
+		}
 		c.set(int32(id), &next)
 	}
 	return nil

@@ -18,7 +18,6 @@ import (
 
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {
 	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, placed: &placedAsFound, following: make(chan struct{}, 1)}
-	p.firstProducerID = s.deleted[topic]
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -243,16 +242,11 @@ func (p *Partition) open() error {
 		p.set.logger.Warn("tombstones stay, since remote storage may still have what they delete: start this broker with its store, "+
 			"or, if that is lost permanently, stop it and run `ottla log forget-store` on the partition's directory", "topic", p.topic, "partition", p.id)
 	}
-	firstProducerID, err := p.firstProducerIDOf(log)
-	if err != nil {
-		return err
-	}
 	hw := max(p.dir.Load().highWatermark(p.topicPartition()), log.StartOffset())
 	log.OnDurable(p.synced)
 	log.IntegrityKeeper().OnChange(p.wakeRepair)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.firstProducerID = firstProducerID
 	p.useLocked(log)
 	p.mu.ages.Begin(log.End().Offset, time.Since(p.set.started))
 	p.mu.state = state.New(p.set.nodeID, hw, log.End().Offset)
@@ -267,7 +261,6 @@ func (p *Partition) open() error {
 func (p *Partition) useLocked(log *storage.Log) {
 	p.mu.log = log
 	log.WatchHighWatermark(p.HighWatermark)
-	log.Producers().SetFirstID(p.firstProducerID)
 	log.SetConfig(p.config.Load().Log)
 }
 
@@ -286,7 +279,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	if err := p.prepareMirrored(log, target); err != nil {
 		return err
 	}
-	p.untrackIfUnclean(log, target)
+	log.Producers().SetFirstID(p.set.Image().FirstProducerID(p.topic, p.id))
 	var err error
 	lastResort := target.Leader == p.set.nodeID && target.LeaderRecoveryState == metadata.Recovering && log.Integrity().IsIncomplete()
 	switch {

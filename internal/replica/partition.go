@@ -48,11 +48,9 @@ type Partition struct {
 	topic   string
 	topicID uuid.UUID
 	id      int32
-	// firstProducerID is above the ids that may have written to a deleted topic of this name.
-	firstProducerID int64
-	// producerIDAtStart is the next producer id as of the broker's start, if the replica was placed
-	// here by then, and otherwise 0.
-	producerIDAtStart int64
+	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
+	// ISR. Only the goroutine that applies the metadata uses it.
+	beganTracking bool
 
 	metrics *topicMetrics
 	// received and sent count bytes of batches that clients wrote and read here.
@@ -301,7 +299,7 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 	a, err := v.log.AppendAsLeader(batch, h, storage.LeaderAppend{
 		LeaderEpoch: v.leaderEpoch, Check: check, Now: o.Now, Coordinator: o.Coordinator, Awaited: awaited, Group: syncs,
 		Joined: o.Joined, Unverified: o.Unverified, TxnVersion: o.TxnVersion, HasRepairSource: v.isr > 1,
-		OwnProducer: isOwnProducer(p.set.Image(), h.ProducerID),
+		OwnProducer: isOwnProducer(p.set.Image(), v.mirrored != nil, h.ProducerID),
 	})
 	if errors.Is(err, storage.ErrClosed) && p.view.Load() != v {
 		// The log is moving to another directory. The batch waits, as the next one of its producer

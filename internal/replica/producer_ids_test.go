@@ -52,21 +52,50 @@ func TestWhichProducersMayContinue(t *testing.T) {
 	want("one of a block that is later than the log's start", block+1000, false)
 }
 
-// TestProducersAfterStart: only a snapshot says that a topic has not replaced another.
+// TestProducersAfterStart: a broker learns from a snapshot of the metadata what it has missed, also
+// for a replica that it gets later.
 func TestProducersAfterStart(t *testing.T) {
-	fsys := vfs.NewMem()
-	start := func(next int64) (*fixture, *Partition) {
-		f := newFixture(t, fsys, nil, "/d")
-		f.apply(&records.ProducerIdsRecord{NextProducerID: next}, topic(topicA, "a"), partition(topicA, 1, 0, []int32{1}, []int32{1}))
-		return f, f.ready(topicA)
+	earlier := uuid.UUID{0: 8, 15: 9}
+	deleted := []records.Message{topic(earlier, "a"), &records.RemoveTopicRecord{TopicID: earlier}}
+	for _, missed := range [][]records.Message{nil, deleted} {
+		d := metadata.NewDelta(metadata.Empty)
+		f := newFixture(t, vfs.NewMem(), nil, "/d")
+		f.ok(d.Replay(&records.ProducerIdsRecord{NextProducerID: block + 1000}))
+		for _, m := range missed {
+			f.ok(d.Replay(m))
+		}
+		var snapshot []records.Message
+		d.Apply(0, 0).Snapshot(func(m records.Message) { snapshot = append(snapshot, m) })
+		f.apply(snapshot...)
+		p := f.lead([]int32{1}, []int32{1})
+		f.wantContinues(p, "an earlier producer", block, missed != nil)
+		f.wantContinues(p, "a later producer", block+1000, false)
 	}
-	f, p := start(block + 1000)
-	f.wantContinues(p, "without a snapshot, an earlier producer", block, true)
-	f.wantContinues(p, "without a snapshot, a later producer", block+1000, false)
-	f.close(true)
-	f, p = start(block + 2000)
-	f.wantContinues(p, "with a snapshot, a producer before the first start", block+1, true)
-	f.wantContinues(p, "with a snapshot, a producer before the restart", block+1000, false)
+}
+
+// TestProducersAfterStaleSkip: a follower skips deleted batches before it learns of the block that
+// their producer's id is from.
+func TestProducersAfterStaleSkip(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	f.apply(&records.ProducerIdsRecord{NextProducerID: block + 1000})
+	f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
+	f.ok(f.ready(topicA).view.Load().log.TruncateFullyAndStartAt(100))
+	f.apply(&records.ProducerIdsRecord{NextProducerID: block + 2000})
+	for _, isr := range [][]int32{{2}, {2, 1}} {
+		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.ISR = isr }))
+	}
+	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
+	p := f.ready(topicA)
+	f.wantContinues(p, "a producer of that block", block+1000, true)
+	f.wantContinues(p, "a later producer", block+2000, false)
+}
+
+// TestProducersWithApachesIDs: another cluster that began at 0 has the same ids.
+func TestProducersWithApachesIDs(t *testing.T) {
+	img := &metadata.Image{NextProducerID: 3000}
+	if !isOwnProducer(img, false, 2999) || isOwnProducer(img, false, 3000) || isOwnProducer(img, true, 2999) {
+		t.Error("want only the assigned ids to be the cluster's own, and none in a partition that was mirrored")
+	}
 }
 
 func TestProducersAfterUncleanElection(t *testing.T) {

@@ -126,7 +126,6 @@ type Set struct {
 	recoveries  *recoveries
 	repairs     *repair.Service
 	evictor     *evictor
-	deleted     deletedTopics
 
 	leaving        atomic.Bool // the broker stops; see HandOver
 	straysExamined atomic.Bool // SetStraysAside was called
@@ -149,7 +148,7 @@ type Set struct {
 func NewSet(o Options) *Set {
 	o.LagTimeMax = cmp.Or(o.LagTimeMax, 30*time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now(), deleted: deletedTopics{}}
+	s := &Set{o: o, nodeID: o.NodeID, logger: o.Logger, started: time.Now()}
 	s.recoveries, s.evictor = newRecoveries(), newEvictor(s)
 	s.lagMax.Store(o.LagTimeMax.Milliseconds())
 	s.image.Store(metadata.Empty)
@@ -292,7 +291,6 @@ func (s *Set) Apply(d *metadata.Delta) {
 	}
 	for c := range d.Topics() {
 		if c.New == nil {
-			s.deleted.add(c.Name(), img.NextProducerID)
 			s.deleteTopic(c.ID(), c.Name())
 		} else {
 			s.changeTopic(c, img, first)
@@ -380,14 +378,12 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 				config = &made
 			}
 			p = newPartition(s, c.Name(), c.ID(), pc.ID, s.placement.place(c, pc, first), config, s.metrics.traffic.topic(c.Name()))
-			if first {
-				p.producerIDAtStart = img.NextProducerID
-			}
 			if s.placement.hasVanished(p, pc.New, first) {
 				p.placed = &placedAsMissing
 			}
 			partitions[pc.ID], changed = p, true
 		}
+		p.untrackOnRejoin(pc, img)
 		target := pc.New
 		follow = append(follow, func() {
 			p.follow(target)

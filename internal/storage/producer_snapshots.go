@@ -38,16 +38,6 @@ func (p *Producers) queueLastSnapshot() {
 	}
 }
 
-// HasProducerSnapshot reports whether the disk has a snapshot of the producer state. It may wait
-// for a flush.
-func (l *Log) HasProducerSnapshot() (bool, error) {
-	if err := l.lockBoth(); err != nil {
-		return false, err
-	}
-	defer l.unlockBoth()
-	return l.producers.snapshotAt >= 0, nil
-}
-
 // writeSnapshots writes the queued snapshots of offsets up to durable. Recovery reads no markers
 // before a snapshot. So the transaction indexes must have them by then. The flush lock is held.
 func (p *Producers) writeSnapshots(durable int64) error {

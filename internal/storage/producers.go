@@ -78,11 +78,12 @@ func (p *Producers) replaceLocked(s *producerstate.State) {
 // takeOver takes the state of a closed log with the same batches.
 func (p *Producers) takeOver(old *Producers) {
 	old.mu.Lock()
-	state := old.mu.state
+	state, firstID := old.mu.state, old.mu.firstID
 	old.mu.state = producerstate.New() // a reader may still look at old
 	old.mu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.mu.firstID = firstID
 	p.replaceLocked(state)
 }
 
@@ -140,18 +141,19 @@ func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.End
 }
 
 // TrackFrom is [producerstate.State.TrackFrom]. The next snapshot saves the change.
-func (p *Producers) TrackFrom(id int64) {
+func (p *Producers) TrackFrom(id int64) (began bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.state.TrackFrom(max(id, p.mu.firstID))
+	return p.mu.state.TrackFrom(max(id, p.mu.firstID))
 }
 
 // SetFirstID says that producers with lower ids may continue a sequence that they began in another
-// log, such as that of a deleted topic with the same name. The next snapshot saves the change.
+// log, such as that of a deleted topic with the same name. It never lowers the id. The next
+// snapshot saves the change.
 func (p *Producers) SetFirstID(id int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.firstID = id
+	p.mu.firstID = max(p.mu.firstID, id)
 	p.mu.state.UntrackBelow(id)
 }
 

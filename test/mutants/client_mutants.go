@@ -30,9 +30,20 @@ var clientMutants = []mutant{
 		new: "if h.BaseOffset > next && false {",
 	},
 	{
-		name: "the producers of a deleted topic are new to one of its name", file: "internal/replica/become.go",
-		old: "p.firstProducerID = s.deleted[topic]",
-		new: "p.firstProducerID = 0",
+		name: "the producers of a deleted topic are new to one of its name", file: "internal/metadata/topic_delta.go",
+		old:    "	d.noteLostBatches(c.name(), allPartitions)\n",
+		new:    "",
+		script: "quiet-producer-in-recreated-topic.txt",
+	},
+	{
+		name: "a start forgets the deleted topics", file: "internal/metadata/first_producer_ids.go",
+		old: "ids[first.Key] = first.ProducerID",
+		new: "ids[first.Key] = 0",
+	},
+	{
+		name: "a follower with stale metadata takes the producers of skipped batches for new ones", file: "internal/replica/producer_ids.go",
+		old: "p.beganTracking = true",
+		new: "p.beganTracking = false",
 	},
 	{
 		name: "a replaced coordinator returns its offsets", file: "internal/coordinator/runner/append.go",

@@ -145,7 +145,7 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "a new leader takes every producer for one of another cluster", file: "internal/replica/producer_ids.go",
-		old: "return next > 0 &&",
+		old: "return id > next-ownIDSpan &&",
 		new: "return false &&",
 	},
 	{

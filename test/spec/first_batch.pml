@@ -2,7 +2,7 @@
 //
 // Checked: the producer's batches are stored once and in order (P1), unless the leader could not
 // tell. And a leader never refuses the batch that follows the producer's last one in its log, also
-// if it has forgotten the producer or missed its batches.
+// if it has forgotten the producer or missed its batches, or if the partition has lost them.
 //
 // Bounds: one producer, three batches, two replicas.
 //
@@ -11,6 +11,7 @@
 //
 // Abstractions: an append is committed at once, since the other models cover replication. Each
 // replica forgets the producer at a time of its own. A retry that is recognised changes nothing.
+// The producer's id is older than any loss of its batches.
 
 #include "include/spec.pml"
 
@@ -23,6 +24,12 @@ RULE(ForgottenUntracked, "storage/producerstate.State.forget")
 RULE(GapUntracks, "storage.producerReplay.skipTo")
 // A snapshot without ranges, such as one of Apache Kafka, tracks no id.
 RULE(OldSnapshotUntracked, "storage/producerstate.Decode")
+// The metadata notes a deleted topic or an unclean election, for all replicas.
+RULE(LossNoted, "metadata.Delta.noteLostBatches")
+// A snapshot of the metadata has those notes. One that lacks them counts as a loss.
+RULE(SnapshotKeepsLoss, "metadata.Delta.setProducerIDs")
+// A replica that has learned of the id's block after a gap stops tracking the id before it can lead.
+RULE(RejoinUntracks, "replica.Partition.untrackOnRejoin")
 // The leader tracks the id of a new producer.
 ASSUME(LeaderCanTell, "storage/producerstate.State.TrackFrom")
 // A forgotten producer continues.
@@ -30,10 +37,11 @@ REACH(ForgottenContinues)
 
 byte next; // the sequence after the last batch in the log
 bool known[2], tracked[2] = true;
+bool noted[2]; // the replica's metadata lets the producer continue
 
 #define continues(sequence) (sequence == next)
 #define accepts(sequence) (known[me] -> continues(sequence) : \
-  (sequence == 0 || !tracked[me] || off(NewBeginsAtZero)))
+  (sequence == 0 || !tracked[me] || noted[me] || off(NewBeginsAtZero)))
 
 // A producer that a replica has forgotten sends only its next batch: it has been idle for long, and
 // has none in flight.
@@ -60,6 +68,21 @@ inline lose(rule) {
   when(on(rule), tracked[me] = false)
 }
 
+// The partition begins again without the producer's batches, and its logs do not show that.
+inline recreate() {
+  next > 0 ->
+  known[0] = false; known[1] = false;
+  tracked[0] = true; tracked[1] = true;
+  noted[0] = on(LossNoted); noted[1] = on(LossNoted)
+}
+
+// A follower passes over the producer's batches, learns of the id's block, and joins the ISR.
+inline skipWithStaleMetadata() {
+  next > 0 ->
+  known[me] = false;
+  tracked[me] = off(RejoinUntracks)
+}
+
 active [2] proctype replica() {
   do
   :: d_step { receive(0) }
@@ -68,5 +91,8 @@ active [2] proctype replica() {
   :: d_step { lose(ForgottenUntracked) }
   :: d_step { lose(GapUntracks) }
   :: d_step { lose(OldSnapshotUntracked) }
+  :: d_step { recreate() }
+  :: d_step { noted[me] = noted[me] && on(SnapshotKeepsLoss) } // the broker restarts
+  :: d_step { skipWithStaleMetadata() }
   od
 }

@@ -705,6 +705,7 @@ type ProducerIdsRecord struct {
 	BrokerID       int32
 	BrokerEpoch    int64 // default -1
 	NextProducerID int64
+	OttlaFirstIDs  []FirstProducerID
 }
 
 // NewProducerIdsRecord returns a ProducerIdsRecord whose fields have Kafka's defaults.
@@ -724,7 +725,13 @@ func (m *ProducerIdsRecord) encode(w *writer, v int16) {
 	w.int32(m.BrokerID)
 	w.int64(m.BrokerEpoch)
 	w.int64(m.NextProducerID)
-	w.noTags()
+	w.beginTags()
+	if len(m.OttlaFirstIDs) > 0 {
+		w.beginTag(10100)
+		writeStructs(w, m.OttlaFirstIDs, false, v)
+		w.endTag()
+	}
+	w.endTags()
 }
 
 func (m *ProducerIdsRecord) decode(r *reader, v int16) {
@@ -732,6 +739,30 @@ func (m *ProducerIdsRecord) decode(r *reader, v int16) {
 	m.BrokerID = r.int32()
 	m.BrokerEpoch = r.int64()
 	m.NextProducerID = r.int64()
+	r.tags(func(tag uint32) {
+		switch tag {
+		case 10100:
+			m.OttlaFirstIDs = readStructs[FirstProducerID](r, false, v)
+		}
+	})
+}
+
+// FirstProducerID is part of [ProducerIdsRecord].
+type FirstProducerID struct {
+	Key        int64
+	ProducerID int64
+}
+
+func (m *FirstProducerID) encode(w *writer, v int16) {
+	w.int64(m.Key)
+	w.int64(m.ProducerID)
+	w.noTags()
+}
+
+func (m *FirstProducerID) decode(r *reader, v int16) {
+	*m = FirstProducerID{}
+	m.Key = r.int64()
+	m.ProducerID = r.int64()
 	r.skipTags()
 }
 

@@ -29,11 +29,12 @@ func (s *State) CheckFirst(h *record.Header) error {
 }
 
 // TrackFrom says that no producer with this id or a higher one has written to the log yet. It does
-// nothing if the state tracks ids already.
-func (s *State) TrackFrom(id int64) {
-	if len(s.tracked) == 0 {
+// nothing, and returns false, if the state tracks ids already.
+func (s *State) TrackFrom(id int64) (began bool) {
+	if began = len(s.tracked) == 0; began {
 		s.tracked = idSet{{id, math.MaxInt64}}
 	}
+	return began
 }
 
 // UntrackBelow says that producers with lower ids may have written batches that the state has not

@@ -42,6 +42,7 @@ const (
 var menu = []operation{
 	{"write", clientOp, 2, "topic for every acks sequence stale bytes inflight", drawWrite, write},
 	{"overtake", clientOp, 2, "topic for every", drawOvertake, overtake},
+	{"keep-quiet", clientOp, 2, "topic for", drawConsume, keepQuiet},
 	{"transact", clientOp, 2, "topic also for every open id old refresh offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"process", clientOp, 2, "topic for", drawConsume, processRecords},

@@ -1,11 +1,13 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -71,6 +73,36 @@ func (c *client) sendToSuccessor(b *batch, leader, epoch int32, stop <-chan stru
 			_, err := call[*kmsg.ProduceResponse](c, now.leader, b.request(nil, -1))
 			c.logf("sequence %d of producer %d overtakes five batches to %v: error %v", b.entries[0].sequence, b.entries[0].producer, b.partition, err)
 			return
+		}
+	}
+}
+
+// keepQuiet writes a batch to each partition of a topic, and the next one only "for" some time
+// later. As in librdkafka, its sequences belong to the topic's name, so they continue in a
+// recreated topic. librdkafka takes OUT_OF_ORDER_SEQUENCE_NUMBER as fatal then, and Apache Kafka
+// accepts the batch whatever has become of the first.
+func keepQuiet(r *run, s step) {
+	p, topic := r.newProducer(s), r.topic(s.text("topic"))
+	defer p.close()
+	if p.init(-1, -1) != nil {
+		return
+	}
+	before := topic.allPartitions()
+	for _, to := range before {
+		if p.send(p.newBatch(to, nil)) != nil {
+			return
+		}
+	}
+	if !r.sleep(s.duration("for")) {
+		return
+	}
+	after := topic.allPartitions()
+	for i, to := range after[:min(len(before), len(after))] {
+		p.sequences[to] = p.sequences[before[i]]
+		err := p.send(p.newBatch(to, nil))
+		// A leader that loses batches without an election cannot know that.
+		if errors.Is(err, kerr.OutOfOrderSequenceNumber) && !r.history.isLossy(to) && !r.history.isLossy(before[i]) {
+			r.fail("sequence", "%v refuses the second batch of the quiet producer %d: %v", to, p.id, err)
 		}
 	}
 }

@@ -95,7 +95,17 @@ func readMessage(f *zip.File) (*message, error) {
 	if err := json.Unmarshal(withoutComments(b), m); err != nil {
 		return nil, err
 	}
+	m.Fields = append(m.Fields, ownFields[m.Name]...)
 	return m, m.resolve()
+}
+
+// ownFields has the tagged fields that ottla adds to Kafka's messages, by the message's name.
+// docs/reference/format/protocol-extensions.md describes them.
+var ownFields = map[string][]*field{
+	"ProducerIdsRecord": {{Name: "OttlaFirstIds", Type: "[]FirstProducerID", TaggedVersions: "0+", Tag: 10100, Fields: []*field{
+		{Name: "Key", Type: "int64", Versions: "0+"},
+		{Name: "ProducerId", Type: "int64", Versions: "0+"},
+	}}},
 }
 
 // withoutComments removes // comments, because JSON has none. Slashes inside a
