@@ -111,7 +111,7 @@ var handlers = map[int16]handler{
 func (b *Broker) Handle(ctx context.Context, r *transport.Request) (transport.Response, transport.Pending) {
 	// A client takes a connection that ends at ApiVersions for that of a very old broker.
 	if key := r.Header.Key; b.Symptoms.IsIsolated() && key != int16(kmsg.ApiVersions) && key != protocol.DescribeHealthKey {
-		return transport.Close("the broker is demoted, and cannot write its metadata log"), nil
+		return transport.Close("the broker is demoted, and cannot write its metadata log; ottla cluster health names the disk, and the client continues at other brokers"), nil
 	}
 	b.countRequest(ctx, r)
 	if b.quotas.Rules() != nil {

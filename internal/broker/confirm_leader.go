@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/metadata"
+	"ottla/internal/transport"
 )
 
 // A leader that was replaced without noticing lacks records that its successor has. So it must not
@@ -19,6 +20,11 @@ import (
 // take these errors as final: a consumer resets its position, and a producer reports lost records.
 // It responds with NOT_LEADER_OR_FOLLOWER, unless its leadership is confirmed after the request has
 // arrived. Apache Kafka leaves this to clients that keep track of leader epochs (KIP-320).
+//
+// Coordinators are confirmed by another rule, in package hosting. They must keep serving while the
+// controllers are down or a follower hangs, and need only rule out that a successor has
+// acknowledged a write. Here any successor counts, also one that is alone in its ISR or was elected
+// uncleanly, and a doubt only delays an error.
 
 // confirmTimeout bounds how long a request waits for that confirmation.
 const confirmTimeout = time.Second
@@ -30,14 +36,18 @@ type topicPartition struct {
 }
 
 // confirmLeader reports whether this broker still leads all the partitions, which are of img. It
-// blocks for up to confirmTimeout.
+// blocks for up to confirmTimeout. If it cannot tell, it logs that for the client of r.
 //
 // A cleanly elected successor is in the ISR, so its members must respond. The other replicas that
 // could be elected are asked too, as img may be old, but they need not respond. If the successor is
 // one of them and unreachable, only the controller's silence tells of it.
-func (b *Broker) confirmLeader(ctx context.Context, img *metadata.Image, partitions []topicPartition) bool {
+func (b *Broker) confirmLeader(ctx context.Context, r *transport.Request, img *metadata.Image, partitions []topicPartition) bool {
 	queries, leads := epochQueries(img, b.view.NodeID, partitions)
-	if !leads || b.contact.MayBeReplaced() {
+	if !leads {
+		return false
+	}
+	if b.contact.MayBeReplaced() {
+		r.Note(transport.UnconfirmedLeader, "error", "the active controller does not respond")
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
@@ -52,7 +62,9 @@ func (b *Broker) confirmLeader(ctx context.Context, img *metadata.Image, partiti
 		})
 	}
 	if err := asking.Wait(); err != nil {
-		b.logger.Debug("the replicas do not confirm the leader", "error", err)
+		if !errors.Is(err, kerr.FencedLeaderEpoch) && !errors.Is(err, context.Canceled) {
+			r.Note(transport.UnconfirmedLeader, "error", err)
+		}
 		return false
 	}
 	return true

@@ -380,6 +380,7 @@ func (f *fetching) addRange() (full bool) {
 	}
 	if f.broker.moreRanges.Load() >= int64(consumersShare*f.broker.maxRanges) {
 		f.broker.Symptoms.NoteShortenedFetch()
+		f.r.Note(transport.ShortenedFetch)
 		return true
 	}
 	return f.ranges >= f.broker.maxRanges

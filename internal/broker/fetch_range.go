@@ -32,7 +32,7 @@ func (f *fetching) confirmOutOfRange() {
 			partitions = append(partitions, f.partitionOf(r))
 		}
 	}
-	if len(partitions) == 0 || !f.broker.confirmLeader(f.ctx, f.img, partitions) {
+	if len(partitions) == 0 || !f.broker.confirmLeader(f.ctx, f.r, f.img, partitions) {
 		return
 	}
 	for i := range f.results {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +11,7 @@ import (
 	"ottla/internal/quota"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/tiered"
 	"ottla/internal/transport"
 )
 
@@ -125,6 +127,9 @@ func (f *fetching) WriteFrame(w *transport.FrameConn) error {
 		}
 		r := &f.results[part.Partition]
 		if err := sendRange(w, &r.read); err != nil {
+			if errors.Is(err, tiered.ErrNotCached) {
+				f.r.Note(transport.EvictedResponse)
+			}
 			return err
 		}
 		f.noteSent(r)

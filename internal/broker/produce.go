@@ -247,6 +247,9 @@ func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceReque
 			return true, err
 		}
 	}
+	if v.Header.HasProducer() && v.Header.BaseSequence == 0 && part.IsProducerTooMany(v.Header.ProducerID) {
+		p.r.Note(transport.TooManyProducers, "topic", topic.Name)
+	}
 	options := replica.AppendOptions{LeaderEpoch: -1, Acks: p.req.Acks, Now: rules.Now, Group: &p.group, Joined: p.joined[part].joining}
 	a, err := part.Append(v.Batch, v.Header, options)
 	if errors.Is(err, replica.ErrHandingOver) || errors.Is(err, replica.ErrOpening) { // led by another broker soon, or open in another directory
@@ -298,6 +301,9 @@ func (p *producing) refuse(out *kmsg.ProduceResponseTopicPartition, err error) {
 	}
 	if p.r.ErrorCode == 0 {
 		p.r.ErrorCode = out.ErrorCode
+	}
+	if errors.Is(err, storage.ErrProducersLoading) {
+		p.r.Note(transport.ProducersLoading)
 	}
 	if errors.Is(err, kerr.UnknownServerError) || out.ErrorCode == kerr.UnknownServerError.Code {
 		unexpected(p.broker.logger, "append", err)

@@ -20,7 +20,7 @@ func (p *producing) refuseGaps() {
 	for i, gap := range p.gaps {
 		partitions[i] = gap.partition
 	}
-	confirmed := p.broker.confirmLeader(p.ctx, p.img, partitions)
+	confirmed := p.broker.confirmLeader(p.ctx, p.r, p.img, partitions)
 	for _, gap := range p.gaps {
 		if !confirmed {
 			gap.err = kerr.NotLeaderForPartition

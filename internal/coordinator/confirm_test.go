@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/runner/memlog"
 	"ottla/internal/coordinator/share"
@@ -90,12 +91,13 @@ func TestMissingConfirmationIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)
 		replicas := holdConfirmations(b.logOf("g"))
-		for range 3 {
-			b.ask(&kmsg.OffsetFetchRequest{Version: 5, Group: "g"})
-			replicas <- context.DeadlineExceeded
+		ctx := auth.With(t.Context(), &auth.Session{ClientID: "reader"})
+		for _, result := range []error{context.DeadlineExceeded, runner.ErrNotLeader} {
+			b.groups.Handle(ctx, &kmsg.OffsetFetchRequest{Version: 5, Group: "g"}, func(kmsg.Response) {})
+			replicas <- result
 		}
 		synctest.Wait()
-		want(t, "warnings", strings.Count(b.logged.String(), "its replicas do not confirm"), 1)
+		want(t, "lines", strings.Count(b.logged.String(), "reader __consumer_offsets-"), 1)
 	})
 }
 

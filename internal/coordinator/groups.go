@@ -30,6 +30,8 @@ type Options struct {
 	// Authorize is asked about groups and topics; nil allows all.
 	Authorize auth.Authorizer
 	Logger    *slog.Logger
+	// LogUnconfirmed may be nil.
+	LogUnconfirmed UnconfirmedLog
 	// Ledgers limit the memory of groups and transactional ids; the zero value sets no limits.
 	Ledgers capacity.Ledgers
 	// CreateTopics makes the internal topics of streams groups. Only [Groups] needs it.
@@ -51,13 +53,14 @@ type Groups struct {
 	creations    *courier[*group.CreateTopics] // likewise
 	createTopics TopicCreator
 	logger       *slog.Logger
+	unconfirmed  UnconfirmedLog
 	config       atomic.Pointer[config.Config]
 }
 
 // NewGroups returns a coordinator that leads nothing. Apply tells it what to lead, Close ends it.
 // Commits that are part of a transaction need t, and share groups need s. Both are closed later.
 func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
-	g := &Groups{authorize: o.Authorize, transactions: t, shares: s, createTopics: o.CreateTopics, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+	g := &Groups{authorize: o.Authorize, unconfirmed: o.LogUnconfirmed, transactions: t, shares: s, createTopics: o.CreateTopics, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	if g.authorize == nil {
 		g.authorize = auth.AllowAll
 	}

@@ -61,6 +61,7 @@ func newBroker(t *testing.T, set ...string) *broker {
 	c := parse(t, set...)
 	b.ledgers = capacity.NewLedgers(c, 1<<30)
 	b.groups = NewGroups(Options{NodeID: 1, Config: c, Ledgers: b.ledgers, Logger: slog.New(slog.NewTextHandler(&b.logged, nil)),
+		LogUnconfirmed: func(client *auth.Session, err error) { fmt.Fprintln(&b.logged, client.ClientID, err) },
 		Log: func(_ uuid.UUID, p int32) (runner.Log, error) {
 			if b.found != nil {
 				b.found()

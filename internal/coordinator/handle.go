@@ -116,7 +116,7 @@ func (r *request) perform(partition int32, operation any, req kmsg.Request, done
 	op := group.Op{Request: operation, ClientID: r.session.ClientID, ClientHost: "/" + r.session.Host, Principal: ownerFor(r.session), Caller: r.session}
 	op.MayDescribe = func(topic string) bool { return r.mayTopic(auth.Describe, topic) }
 	op.Match(r.ctx.Done(), r.image, r.groups.config.Load())
-	r.groups.runner.Submit(partition, op, answering(req, done))
+	r.groups.runner.Submit(partition, op, answering(r.ctx, r.groups.unconfirmed, req, done))
 }
 
 func (r *request) partition(name string) int32 { return partitionOf(r.image, records.GroupTopic, name) }
@@ -137,9 +137,10 @@ func (r *request) perPartition(groups []string, ask func(groups []string) kmsg.R
 
 // answering returns the function that takes a runner's answer to a request. done gets that answer,
 // or the error as clients see it.
-func answering(req kmsg.Request, done func(kmsg.Response)) func(response any, err error) {
+func answering(ctx context.Context, unconfirmed UnconfirmedLog, req kmsg.Request, done func(kmsg.Response)) func(response any, err error) {
 	return func(response any, err error) {
 		if err != nil {
+			unconfirmed.note(ctx, err)
 			done(refusal(req, codeOf(req, err)))
 			return
 		}

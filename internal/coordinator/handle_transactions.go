@@ -68,7 +68,7 @@ func (r *txnRequest) forward(id string, req kmsg.Request, done func(kmsg.Respons
 		done(refusal(req, kerr.InvalidRequest.Code))
 	default:
 		s := auth.From(r.ctx)
-		r.submit(id, txn.Op{Request: req, Principal: ownerFor(s), ClientID: s.ClientID, ClientHost: s.Host}, answering(req, done))
+		r.submit(id, txn.Op{Request: req, Principal: ownerFor(s), ClientID: s.ClientID, ClientHost: s.Host}, answering(r.ctx, r.options.LogUnconfirmed, req, done))
 	}
 }
 
@@ -136,6 +136,7 @@ func (r *txnRequest) add(a *txn.AddPartitions, done func(codes []int16)) {
 	}
 	r.submit(a.TransactionalID, txn.Op{Request: a}, func(response any, err error) {
 		if err != nil {
+			r.options.LogUnconfirmed.note(r.ctx, err)
 			refuse(codeOf(new(kmsg.AddPartitionsToTxnRequest), err))
 			return
 		}
@@ -253,7 +254,7 @@ func (r *txnRequest) describe(req *kmsg.DescribeTransactionsRequest, done func(k
 		case id == "":
 			done(refusal(one, kerr.InvalidRequest.Code))
 		default:
-			r.submit(id, txn.Op{Request: one}, answering(one, done))
+			r.submit(id, txn.Op{Request: one}, answering(r.ctx, r.options.LogUnconfirmed, one, done))
 		}
 	}
 	gather(len(req.TransactionalIDs), ask, func(parts []kmsg.Response) {
@@ -283,7 +284,7 @@ func (r *txnRequest) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Resp
 	}
 	partitions := r.runner.Partitions()
 	ask := func(i int, done func(kmsg.Response)) {
-		r.runner.Submit(partitions[i], txn.Op{Request: req}, answering(req, done))
+		r.runner.Submit(partitions[i], txn.Op{Request: req}, answering(r.ctx, r.options.LogUnconfirmed, req, done))
 	}
 	answer := func(parts []kmsg.Response) {
 		resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)

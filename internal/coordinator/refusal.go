@@ -1,14 +1,27 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/protocol"
 )
+
+// An UnconfirmedLog logs that a client is refused, because the replicas have not confirmed the
+// coordinator in time. It must not block.
+type UnconfirmedLog func(client *auth.Session, err error)
+
+// note logs an error of the runner for the client in ctx, if it is of that kind.
+func (l UnconfirmedLog) note(ctx context.Context, err error) {
+	if l != nil && errors.Is(err, runner.ErrUnconfirmed) {
+		l(auth.From(ctx), err)
+	}
+}
 
 // codeOf returns the error code for a request that the runner has not answered.
 func codeOf(req kmsg.Request, err error) int16 {

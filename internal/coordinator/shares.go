@@ -98,6 +98,7 @@ func (s *Shares) Handle(ctx context.Context, req kmsg.Request, done func(kmsg.Re
 func (s *Shares) perform(op share.Op, done func(share.Result)) {
 	s.runner.Enqueue(partitionOf(s.runner.Image(), records.ShareTopic, op.Key.String()), op, func(response any, err error) {
 		if err != nil {
+			s.options.LogUnconfirmed.note(context.Background(), err) // brokers ask, for all members
 			done(share.Result{Code: runnerCode(err), Message: kmsg.StringPtr(err.Error())})
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/hosting"
@@ -28,6 +29,7 @@ import (
 	"ottla/internal/protocol/records"
 	"ottla/internal/queue"
 	"ottla/internal/replica"
+	"ottla/internal/transport"
 )
 
 // A service is how the node drives one subsystem of a broker. Any field may be empty.
@@ -137,6 +139,9 @@ func (b *brokerRole) coordinatorOptions() coordinator.Options {
 	n := b.node
 	return coordinator.Options{
 		NodeID: n.view.NodeID, Config: n.view.Static, Authorize: n.authorizer.Allows, Ledgers: n.view.Ledgers, Logger: n.loggers.Named("coordinator"),
+		LogUnconfirmed: func(client *auth.Session, err error) {
+			n.listeners.Server.Note(transport.UnconfirmedCoordinator, client, "error", err)
+		},
 		Log: func(topicID uuid.UUID, partition int32) (runner.Log, error) {
 			return hosting.InternalLog(b.cluster(), b.Replicas, topicID, partition)
 		},

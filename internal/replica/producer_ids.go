@@ -50,3 +50,9 @@ func (p *Partition) untrackOnRejoin(c metadata.PartitionChange, img *metadata.Im
 		log.Producers().SetFirstID(img.NextProducerID)
 	}
 }
+
+// IsProducerTooMany is [storage.Producers.IsTooMany]; false if the log is not open.
+func (p *Partition) IsProducerTooMany(id int64) bool {
+	log := p.view.Load().log
+	return log != nil && log.Producers().IsTooMany(id)
+}

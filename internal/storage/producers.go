@@ -315,6 +315,20 @@ func (b *producerBudget) Add(n int64) { b.count.Add(n) }
 // IsSpent implements [producerstate.Budget].
 func (b *producerBudget) IsSpent() bool { return b.max > 0 && b.count.Load() >= b.max }
 
+// IsTooMany reports whether a batch of this producer would add it to a directory that then has to
+// expire others early.
+func (p *Producers) IsTooMany(id int64) bool {
+	if !p.budget.isCrowded(p.budget.count.Load() + 1) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.mu.state.Knows(id)
+}
+
+// isCrowded reports whether trimProducers acts at so many producers.
+func (b *producerBudget) isCrowded(count int64) bool { return b.max > 0 && count > b.max*9/10 }
+
 // trimProducers makes room for new producers before MaxProducers is reached, so that in the whole
 // directory those are forgotten that have written nothing for longest, as if
 // producer.id.expiration.ms had been shorter. One that wrote lately need not fear the many that
@@ -323,7 +337,7 @@ func (b *producerBudget) IsSpent() bool { return b.max > 0 && b.count.Load() >= 
 // stays.
 func (d *Dir) trimProducers() {
 	count := d.budget.count.Load()
-	if count <= d.budget.max*9/10 {
+	if !d.budget.isCrowded(count) {
 		return
 	}
 	var times []int64

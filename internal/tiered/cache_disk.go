@@ -105,7 +105,7 @@ func (b block) verify(file vfs.File) error {
 }
 
 // A diskHandle is an open cacheFile on a disk. Whatever may wait for the device has a timeout. The
-// error of a failed disk is errLost.
+// error of a failed disk is ErrNotCached.
 type diskHandle struct {
 	vfs.File
 	f *cacheFile
@@ -163,7 +163,7 @@ func (h *diskHandle) SendTo(w io.Writer, off, n int64) (int64, error) {
 // WriteAt implements [vfs.File]. After an error, b may still be read.
 func (h *diskHandle) WriteAt(b []byte, off int64) (int, error) {
 	if h.f.isLost() {
-		return 0, errLost
+		return 0, ErrNotCached
 	}
 	if off > 0 && !h.File.Cached(off-1, 1) { // the kernel reads that page to complete it
 		h.f.blocks.missed()

@@ -25,8 +25,9 @@ func (n cacheName) withSerial(serial int64) string {
 	return fmt.Sprintf("%020d.%d.%s.tmp", n.offset, serial, n.segment)
 }
 
-// errLost says that an extent has left the cache. Clients do not see it.
-var errLost = errors.New("the records are no longer cached")
+// ErrNotCached says that an extent has left the cache. A response that still needs it cannot be
+// finished.
+var ErrNotCached = errors.New("the records are no longer cached")
 
 // A cacheFile is the bytes of one extent in the cache. It is the file system of the extent's
 // segment, in which it is the .log file and the only one. It may be used by many goroutines.
@@ -60,13 +61,13 @@ func (f *cacheFile) isDiscarded() bool {
 	return !f.discarded.IsZero()
 }
 
-// fail handles an error of the file's disk, and returns errLost.
+// fail handles an error of the file's disk, and returns ErrNotCached.
 func (f *cacheFile) fail(err error) error {
 	if !f.isLost() { // else the cache has caused the error, by removing the file
 		f.lost.Store(true)
 		f.dir.fail(err)
 	}
-	return errLost
+	return ErrNotCached
 }
 
 // discard has the file removed when its last handle is closed. It does not wait for the disk.
@@ -150,7 +151,7 @@ func (f *cacheFile) open(name string, onDisk func(path string) (vfs.File, error)
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
 	if !f.ref() {
-		return nil, errLost
+		return nil, ErrNotCached
 	}
 	if f.dir == nil {
 		return memoryHandle{f.memory, f}, nil

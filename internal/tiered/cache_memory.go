@@ -18,7 +18,7 @@ type memoryFile struct {
 	freed bool
 }
 
-// free drops the bytes, also if handles are open. Their reads and writes fail with errLost.
+// free drops the bytes, also if handles are open. Their reads and writes fail with ErrNotCached.
 func (m *memoryFile) free() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -30,7 +30,7 @@ func (m *memoryFile) ReadAt(b []byte, off int64) (int, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.freed {
-		return 0, errLost
+		return 0, ErrNotCached
 	}
 	n := copy(b, m.bytes[min(off, int64(len(m.bytes))):])
 	if n < len(b) {
@@ -45,7 +45,7 @@ func (m *memoryFile) WriteAt(b []byte, off int64) (int, error) {
 	defer m.mu.Unlock()
 	switch {
 	case m.freed:
-		return 0, errLost
+		return 0, ErrNotCached
 	case off != int64(len(m.bytes)):
 		return 0, errors.ErrUnsupported
 	case m.bytes == nil:

@@ -400,7 +400,7 @@ func TestWriteAfterEvictedPage(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.(*diskHandle).File.Prefetch(make([]byte, 200), 0) // as the kernel has for the write
-		if _, err := f.ReadAt(make([]byte, 100), 0); !errors.Is(err, errLost) {
+		if _, err := f.ReadAt(make([]byte, 100), 0); !errors.Is(err, ErrNotCached) {
 			t.Errorf("the corrupt page is read: %v", err)
 		}
 	})
@@ -429,7 +429,7 @@ func TestWholeRangeIsVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.disk.DropCaches()
-		if _, err := storage.SliceOf(piece.Segment, 0, math.MaxInt64, len(object), true); !errors.Is(err, errLost) {
+		if _, err := storage.SliceOf(piece.Segment, 0, math.MaxInt64, len(object), true); !errors.Is(err, ErrNotCached) {
 			t.Errorf("a range with a corrupt end is read: %v", err)
 		}
 	})

@@ -363,7 +363,7 @@ func (c *Conn) park(s *slot) {
 			s.pending = nil
 			s.response = response
 			c.throttle(s, crowdedDelay)
-			c.server.noteEarlyFetch(c, s.req.Header)
+			s.req.Note(earlyFetch)
 		}
 	}
 }

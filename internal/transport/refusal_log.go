@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -10,12 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/protocol"
 )
 
 // Many clients report a closed connection or an error code without its cause. So the server logs
-// each connection that it closes, and each response with one of the codes by which ottla refuses
-// what Apache Kafka would serve. docs/reference/limits.md lists those cases.
+// each connection that it closes, each response with one of the codes by which ottla refuses what
+// Apache Kafka would serve, and each [Notice]. docs/reference/limits.md lists those cases.
 
 // closeRemedies has what to do about a closed connection, by reason, if the cause does not say it.
 var closeRemedies = map[string]string{
@@ -44,7 +46,35 @@ var codeRemedies = map[int16]string{
 	kerr.CorruptMessage.Code:           "ottla cluster health names a corrupt replica; a producer has to send its batch again",
 	kerr.ShareSessionLimitReached.Code: "raise group.share.max.share.sessions or ottla.memory.limit",
 	kerr.ThrottlingQuotaExceeded.Code:  "the client tries again by itself",
+	kerr.UnknownServerError.Code:       "for a JoinGroup, shorten the client id or the subscription, or raise message.max.bytes; otherwise look for an error in this log",
 }
+
+// A Notice is the log message for a limit that no error code shows, or only one that has other
+// causes too.
+type Notice string
+
+// The notices. docs/reference/limits.md says when each is due.
+const (
+	earlyFetch             Notice = "responded early to a Fetch"
+	ShortenedFetch         Notice = "shortened a Fetch response"
+	EvictedResponse        Notice = "gave up a response of remote records"
+	TooManyProducers       Notice = "a new producer makes others expire early"
+	ProducersLoading       Notice = "refused a batch while the producer state is being restored"
+	UnconfirmedLeader      Notice = "refused a request at an unconfirmed leader"
+	UnconfirmedCoordinator Notice = "refused a request at an unconfirmed coordinator"
+)
+
+var noticeRemedies = map[Notice]string{
+	earlyFetch:             "waiting requests keep too much memory: raise queued.max.request.bytes, or fetch fewer partitions",
+	ShortenedFetch:         "unsent responses keep too many segments open: raise the limit of open files (ulimit -n)",
+	EvictedResponse:        "they have left the cache before the client read them: free space in a log directory, or raise ottla.memory.limit",
+	TooManyProducers:       "reuse producers instead of creating one for each record, or raise ottla.max.producer.ids or ottla.memory.limit",
+	ProducersLoading:       "the client tries again; if this lasts, see what ottla cluster health says of the partition and the object store",
+	UnconfirmedLeader:      remedyUnconfirmed,
+	UnconfirmedCoordinator: remedyUnconfirmed,
+}
+
+const remedyUnconfirmed = "bring back the brokers or controllers that ottla cluster health names; the client tries again"
 
 // noteEnd counts the end of a connection, and logs it if the server has decided it. last is the
 // header of the last request, as far as it could be read.
@@ -98,13 +128,20 @@ func (s *Server) noteResponse(r *Request, resp kmsg.Response) {
 		"clientId", client.id, "api", r.API.Name, "error", name, "message", shorten(message), "remedy", codeRemedies[code], "times", n)
 }
 
-// noteEarlyFetch logs that a Fetch may not wait for records, because memory is short.
-func (s *Server) noteEarlyFetch(c *Conn, h protocol.RequestHeader) {
-	client := clientOf(h)
-	if n := s.hints.due("early fetch", client); n > 0 {
-		s.options.Logger.Warn("responded early to a Fetch: waiting requests keep too much memory", "listener", c.listener.Name, "host", c.host,
-			"clientId", client.id, "remedy", "raise queued.max.request.bytes, or fetch fewer partitions", "times", n)
+// Note logs that a client has met a limit. attrs are further attributes of the line.
+func (s *Server) Note(n Notice, client *auth.Session, attrs ...any) {
+	id := shorten(client.ClientID)
+	if times := s.hints.due(string(n), hintClient{id: id}); times > 0 {
+		who := []any{"listener", client.Listener, "host", client.Host, "clientId", id}
+		s.options.Logger.Warn(string(n), slices.Concat(who, attrs, []any{"remedy", noticeRemedies[n], "times", times})...)
 	}
+}
+
+// Note is [Server.Note] for the request's client.
+func (r *Request) Note(n Notice, attrs ...any) { r.Conn.note(n, r.Header, attrs...) }
+
+func (c *Conn) note(n Notice, h protocol.RequestHeader, attrs ...any) {
+	c.server.Note(n, &auth.Session{Listener: c.listener.Name, Host: c.host, ClientID: clientOf(h).id}, attrs...)
 }
 
 // hintBytes is how much is logged of a text that may repeat what a client has sent.

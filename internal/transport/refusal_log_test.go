@@ -91,7 +91,7 @@ func TestEarlyFetchIsLogged(t *testing.T) {
 				send(t, f.dial(), fetchRequest(int32(i)))
 				synctest.Wait()
 			}
-			wantLines(t, f, `clientId=tester remedy="raise queued.max.request.bytes`)
+			wantLines(t, f, `clientId=tester remedy="waiting requests keep too much memory: raise queued.max.request.bytes`)
 		})
 	}
 }
@@ -118,6 +118,9 @@ func TestReferenceHasEachRefusal(t *testing.T) {
 	var names []string
 	for reason := range closeRemedies {
 		names = append(names, reason)
+	}
+	for notice := range noticeRemedies {
+		names = append(names, string(notice))
 	}
 	for code := range codeRemedies {
 		names = append(names, kerr.TypedErrorForCode(code).Message)

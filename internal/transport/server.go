@@ -273,7 +273,7 @@ func (s *Server) closeStranger() {
 		return 1 + now.Sub(time.Unix(0, c.lastActive.Load())).Seconds()
 	})
 	if quietest != nil && strangers > fewStrangers {
-		quietest.fail(refuse("not_logged_in", "the process has too many open files, and this connection has not authenticated"))
+		quietest.fail(refuse("not_logged_in", "the process has too many open files, and this connection has not authenticated; raise the limit (ulimit -n)"))
 	}
 }
 
@@ -302,7 +302,7 @@ func (s *Server) endLargestFetch(p *pool, n int64) bool {
 		return false
 	}
 	if h, ok := c.answers.endFetch(); ok {
-		s.noteEarlyFetch(c, h)
+		c.note(earlyFetch, h)
 	}
 	return true
 }

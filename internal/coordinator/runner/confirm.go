@@ -60,7 +60,7 @@ func (p *partition[Op]) confirmAll() {
 	}
 }
 
-// confirm returns nil, ErrNotLeader, or an error that wraps ErrNotReplicated.
+// confirm returns nil, ErrNotLeader, or an error that wraps ErrUnconfirmed.
 func (p *partition[Op]) confirm() error {
 	ctx, cancel := context.WithTimeout(p.ctx, p.runner.current.Load().ReplicationTimeout)
 	defer cancel()
@@ -68,11 +68,7 @@ func (p *partition[Op]) confirm() error {
 	case p.ctx.Err() != nil, errors.Is(err, ErrNotLeader):
 		return ErrNotLeader
 	case err != nil:
-		if isLogDue(&p.runner.unconfirmedLogged) {
-			p.logger.Warn("refused the requests of a coordinator that its replicas do not confirm", "error", err,
-				"remedy", "bring back the brokers or controllers that ottla cluster health names; clients try again")
-		}
-		return fmt.Errorf("%w: its replicas do not confirm the leader: %w", ErrNotReplicated, err)
+		return fmt.Errorf("%s-%d: %w: %w", p.runner.options.Topic, p.id, ErrUnconfirmed, err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
 // A Log is a partition of an internal topic that this broker leads. One goroutine at a time calls
@@ -54,6 +55,8 @@ var (
 	// ErrNotWritten: a record could not be appended. Clients see COORDINATOR_NOT_AVAILABLE.
 	ErrNotWritten = errors.New("the partition of the internal topic cannot be written")
 	// ErrNotReplicated: the records were appended but not replicated in time, so the operation may
-	// take effect. Or the replicas have not confirmed the leader in time.
+	// take effect.
 	ErrNotReplicated = errors.New("the partition of the internal topic is not replicated in time")
+	// ErrUnconfirmed: the replicas have not confirmed the leader in time. It wraps the former.
+	ErrUnconfirmed = fmt.Errorf("%w: its replicas do not confirm the leader", ErrNotReplicated)
 )

@@ -3,7 +3,6 @@ package runner
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/capacity"
@@ -43,14 +42,9 @@ type Refusal struct {
 // refusalLogInterval is the least time between two refusals that a runner logs.
 const refusalLogInterval = 10 * time.Second
 
-// isLogDue reports whether to log a refusal now. logged has when the last of its kind was logged.
-func isLogDue(logged *atomic.Pointer[time.Time]) bool {
-	now, last := time.Now(), logged.Load()
-	return (last == nil || now.Sub(*last) >= refusalLogInterval) && logged.CompareAndSwap(last, &now)
-}
-
 func (r *Runner[Op]) logRefusal(refusal Refusal) {
-	if isLogDue(&r.refusalLogged) {
+	now, last := time.Now(), r.refusalLogged.Load()
+	if (last == nil || now.Sub(*last) >= refusalLogInterval) && r.refusalLogged.CompareAndSwap(last, &now) {
 		r.options.Logger.Warn("refused a request at a memory limit", "id", refusal.ID, "clientId", refusal.ClientID,
 			"clientHost", refusal.ClientHost, "error", refusal.Err)
 	}

@@ -80,8 +80,8 @@ type Runner[Op any] struct {
 	loading chan struct{} // has room for each partition that may be loaded now
 	wait    sync.WaitGroup
 
-	portion                          portion
-	refusalLogged, unconfirmedLogged atomic.Pointer[time.Time] // nil: never
+	portion       portion
+	refusalLogged atomic.Pointer[time.Time] // nil: never
 
 	mu struct {
 		sync.RWMutex

@@ -65,6 +65,9 @@ func (s *State) Release() {
 // Len returns the number of producers.
 func (s *State) Len() int { return len(s.byID) }
 
+// Knows reports whether the state has a producer.
+func (s *State) Knows(id int64) bool { return s.byID[id] != nil }
+
 // entry returns the state of a producer id, made if there was none.
 func (s *State) entry(id int64) *producer {
 	p := s.byID[id]

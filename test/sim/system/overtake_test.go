@@ -44,7 +44,7 @@ func overtake(r *run, s step) {
 		var err error
 		if recent, err = p.sendRest(batches, acknowledged, recent); err != nil {
 			p.checkRefusal(err, to, recent)
-			if isNew && isRefusal(err) && !ignoresSequences(err) && r.history.mustKnowAllProducers(to) {
+			if isNew && isRefusal(err) && !ignoresSequences(err) && r.history.mustKnowAllProducers(to) && !r.letsContinue(to, p.id) {
 				r.fail("order", "%v refuses one of the first batches of producer %d: %v", to, p.id, err)
 			}
 		}
@@ -114,5 +114,14 @@ func (h *history) mustKnowAllProducers(p *partition) bool {
 		now := time.Now()
 		mayBeGone := func(e *entry) bool { return e.mayBeDeleted(now) || e.mayBeCompacted(now) }
 		return !h.damaged && p.mirrored == nil && !p.topic.wasRecreated() && !slices.ContainsFunc(p.entries, mayBeGone)
+	})
+}
+
+// letsContinue reports whether a node's metadata lets a producer begin at any sequence, as after a
+// leader recovery. The tests of package metadata hold that it does so for no other cause.
+func (r *run) letsContinue(p *partition, producerID int64) bool {
+	return slices.ContainsFunc(r.machines, func(m *machine) bool {
+		node := m.node()
+		return node != nil && producerID < node.View().Image().FirstProducerID(p.topicName, p.index)
 	})
 }
