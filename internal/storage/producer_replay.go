@@ -148,7 +148,8 @@ func (l *Log) gapsIn(from, end int64) (gaps []integrity.Range) {
 		return err == nil && (s.pin == nil || s.FirstOffset > offset)
 	}
 	for _, r := range l.Integrity().Ranges {
-		if r.From >= from && r.From < end && r.Status != integrity.ReplayDue && isAbsent(r.From) && l.integrity.mayHideMarker(r) {
+		first := max(r.From, l.StartOffset()) // a read below the log start fails
+		if r.From >= from && r.From < end && first < r.To && r.Status != integrity.ReplayDue && isAbsent(first) && l.integrity.mayHideMarker(r) {
 			gaps = append(gaps, integrity.Range{Span: r.Span})
 		}
 	}

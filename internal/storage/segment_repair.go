@@ -92,6 +92,9 @@ type segmentRepair struct {
 	// lacksMarkers says that transaction markers may be missing from old, and so from its index.
 	lacksMarkers bool
 	holes        []integrity.Span // of which there is no copy, in order
+	// deleted are the offsets that old lacks below the log start offset, in order. Nobody supplies
+	// them, and they may have held the markers of transactions that a replay still meets.
+	deleted []integrity.Span
 	// removed are the corrupt ranges that holes have replaced in the log's integrity.
 	removed []integrity.Range
 	// readFailed says that the disk has returned an error for a part of old during this repair.
@@ -118,7 +121,7 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 	if p.old.Active() != nil || p.next > min(hw, l.RecoveryPoint()) {
 		return errNotYet
 	}
-	gaps, known := l.gapsIn(l.StartOffset(), p.next), l.Integrity()
+	gaps, known := l.gapsIn(0, p.next), l.Integrity()
 	p.lacksMarkers = len(gaps) > 0 && gaps[len(gaps)-1].From >= p.old.Base
 	comesFirst := func(gap integrity.Range) bool {
 		r, ok := known.Find(gap.Span)
@@ -133,7 +136,7 @@ func (p *segmentRepair) prepare(offset, hw int64) error {
 // write fills the new segment.
 func (p *segmentRepair) write(a *segment.Active) error {
 	err := p.copyBatches(a)
-	if err == nil && p.lacksMarkers {
+	if err == nil && (p.lacksMarkers || len(p.deleted) > 0) {
 		err = p.indexTxns(a)
 	}
 	if err == nil && len(p.holes) > 0 { // the new segment would not show them
@@ -164,6 +167,9 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 		holes, err := p.fetch(a, gap)
 		if err != nil {
 			return err
+		}
+		if end := min(to, p.l.StartOffset()); due < end {
+			p.deleted = append(p.deleted, integrity.Span{From: due, To: end})
 		}
 		if pos == duePos { // compaction may have widened the gap around the missing records
 			holes = p.l.Integrity().LackedIn(holes)
@@ -297,8 +303,8 @@ func (p *segmentRepair) addHole(hole integrity.Span) {
 }
 
 // indexTxns completes the transaction index of the new segment: the entries may have been lost with
-// the records. The transactions that are open at a hole, or at a gap after the segment, become
-// unresolved.
+// the records. It interrupts the transactions that are open at deleted offsets, at a hole, or at a
+// gap after the segment.
 func (p *segmentRepair) indexTxns(a *segment.Active) error {
 	l := p.l
 	state, err := l.producers.replayAt(a.Base)
@@ -306,6 +312,9 @@ func (p *segmentRepair) indexTxns(a *segment.Active) error {
 		return err
 	}
 	var gaps []integrity.Range
+	for _, span := range p.deleted {
+		gaps = append(gaps, integrity.Range{Span: span})
+	}
 	for _, hole := range p.holes {
 		if r, ok := l.Integrity().Find(hole); !ok || l.integrity.mayHideMarker(r) {
 			gaps = append(gaps, integrity.Range{Span: hole})

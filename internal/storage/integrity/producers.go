@@ -216,6 +216,9 @@ func (s *State) PlanReplay(start, firstSegment, end int64) Replay {
 		case !r.hasEffects() || r.isTruncatedAt(end) || r.Kind == Remote:
 		case r.Status == ReplayDue && r.To > start || r.NeedsSnapshot(start, firstSegment):
 			p.Filled, p.Trusted = true, min(p.Trusted, r.From)
+			if r.Interrupts && max(r.From, r.OpenFrom) < start { // no repair fetches deleted batches
+				p.Holes = append(p.Holes, Range{Span: Span{r.From, start}, Interrupts: true, OpenFrom: r.OpenFrom})
+			}
 		default:
 			p.Holes = append(p.Holes, r)
 		}

@@ -54,6 +54,8 @@ func TestLifetime(t *testing.T) {
 	}{
 		"it stays": {func(*State) {}, 0, 0, 40, "12-16 unreplayed open-from=11", 40, "12-16 unreplayed open-from=11"},
 		"repaired": {func(s *State) { s.MarkRepaired(isHole) }, 0, 0, 40, "12-16 replay-due unreplayed open-from=11", 12, ""},
+		"repaired from the log start on": {func(s *State) { s.MarkRepaired(isHole) }, 14, 10, 40,
+			"12-16 replay-due unreplayed open-from=11", 12, "[12-14 deleted open-from=11]"},
 		"repaired before an election": {func(s *State) {
 			s.MarkRepaired(isHole)
 			s.SetStatus(hole, Lost, 1)

@@ -177,9 +177,15 @@ func (s committedSegment) checkMarkers(p *partition, markers map[int64][]int64) 
 	for _, txn := range s.open {
 		open[txn.ProducerID] = txn.CurrentTxnStartOffset
 	}
+	// A repair leaves a gap below the log start, at which the replica ends the open transactions.
+	base, _, _ := segment.ParseName(s.file.name)
+	isKnownGap := func(at int64) bool {
+		interrupts := func(r integrity.Range) bool { return r.Interrupts && r.Overlaps(at, at+1) }
+		return s.known.Lacks(at, at+1) || at >= base && slices.ContainsFunc(s.known.Ended, interrupts)
+	}
 	for _, b := range s.batches {
 		for id, first := range open {
-			isMissed := func(at int64) bool { return first < at && at < b.BaseOffset && !s.known.Lacks(at, at+1) }
+			isMissed := func(at int64) bool { return first < at && at < b.BaseOffset && !isKnownGap(at) }
 			if i := slices.IndexFunc(markers[id], isMissed); i >= 0 {
 				return violationf("marker-missed", "node %d has the transaction from offset %d of %v open at offset %d, but its marker is at offset %d",
 					s.node, first, p, b.BaseOffset, markers[id][i])
