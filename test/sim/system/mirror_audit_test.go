@@ -115,7 +115,7 @@ func (m *mirror) checkRest(c, source *client, p *partition, row protocol.MirrorP
 
 // checkStable returns an error unless a partition that has caught up reports a problem exactly if a
 // transaction that has ended at the source is open in it. A source that was a mirror must have
-// ended those whose records it has deleted too.
+// ended those whose records it has deleted too, unless it is halted before their markers.
 func (m *mirror) checkStable(c, source *client, p *partition, row protocol.MirrorPartition) error {
 	own, err := c.fetch(p, row.End, 0)
 	other, sourceErr := source.fetch(p.mirrored.from, row.End, 0)
@@ -128,7 +128,8 @@ func (m *mirror) checkStable(c, source *client, p *partition, row protocol.Mirro
 	}
 	unended := own.lastStable < other.lastStable && want != protocol.SourceDeleted && p.mirrored.from.mirrored != nil &&
 		get(c.history, func() bool {
-			return !p.mirrored.mayMissMarkers() && !p.mirrored.from.unclean && !m.source.history.beyondBudget
+			isHalted := !p.mirrored.from.mirrored.stopped && !p.mirrored.from.mirrored.caughtUp
+			return !isHalted && !p.mirrored.mayMissMarkers() && !p.mirrored.from.unclean && !m.source.history.beyondBudget
 		})
 	if err != nil || sourceErr != nil || row.Problem != want || unended {
 		return errors.Join(err, sourceErr, fmt.Errorf("the last stable offset is %d, and %d at the source", own.lastStable, other.lastStable))
