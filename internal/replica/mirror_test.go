@@ -98,6 +98,22 @@ func TestUncommittedStartIsHidden(t *testing.T) {
 	consumerGets(nil)
 }
 
+// TestEmptyCopyComparesNoEpoch: a second mirror would take OFFSET_OUT_OF_RANGE at the log's end for
+// a truncation.
+func TestEmptyCopyComparesNoEpoch(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil, "/d")
+	f.apply(topic(topicA, "a"), partition(topicA, 1, 1, []int32{1}, []int32{1}))
+	leader := f.enterPhase(10, metadata.Mirrored{Phase: protocol.PhaseMirroring})
+	f.ok(leader.BeginAt(7))
+	for offset, outOfRange := range map[int64]bool{6: true, 7: false, 8: true} {
+		r, err := leader.Read(ReadOptions{Offset: offset, LeaderEpoch: -1, LastFetchedEpoch: 2})
+		r.Slice.Release()
+		if errors.As(err, new(*storage.OffsetOutOfRangeError)) != outOfRange || !outOfRange && err != nil || r.Diverging != nil {
+			t.Errorf("offset %d: error %v, diverging at %v; want out of range: %t", offset, err, r.Diverging, outOfRange)
+		}
+	}
+}
+
 // TestGapNeedsConfirmation: the source has compacted the offsets before 5.
 func TestGapNeedsConfirmation(t *testing.T) {
 	f := newFixture(t, vfs.NewMem(), nil, "/d")

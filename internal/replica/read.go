@@ -157,10 +157,17 @@ func (p *Partition) compare(v *view, o *ReadOptions) (ReadResult, error) {
 	end, start := v.log.End().Offset, v.log.StartOffset()
 	epoch, offset := v.log.Epochs().End(o.LastFetchedEpoch, end)
 	e := state.EpochEnd{Epoch: epoch, Offset: offset}
-	if epoch < 0 && v.mirrored.Follows() && o.Isolation == ReadReplica {
-		// A mirrored log has no epoch of its leader's, so a follower's may be later than all.
-		if e = (state.EpochEnd{Epoch: v.log.Epochs().Latest(), Offset: end}); e.Epoch < 0 {
-			e.Epoch = o.LastFetchedEpoch
+	if epoch < 0 && v.mirrored.Follows() {
+		// A mirrored log has no epoch of its leader's. So a follower's may be later than all, and a
+		// log that is empty, or is being emptied, has none to compare.
+		switch latest := v.log.Epochs().Latest(); {
+		case o.Isolation != ReadReplica && latest < 0:
+			return ReadResult{}, nil
+		case o.Isolation != ReadReplica:
+		case latest < 0:
+			e = state.EpochEnd{Epoch: o.LastFetchedEpoch, Offset: end}
+		default:
+			e = state.EpochEnd{Epoch: latest, Offset: end}
 		}
 	}
 	switch state.Diverge(o.LastFetchedEpoch, o.Offset, start, e) {
