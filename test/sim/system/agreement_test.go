@@ -62,6 +62,9 @@ func (d watchedDisk) Rename(from, to string) error {
 	if err != nil && storage.IsQuarantined(path.Base(to)) {
 		m.unquarantined.Store(from, true)
 	}
+	if err == nil {
+		m.renameUnsynced(from, to)
+	}
 	return err
 }
 

@@ -160,6 +160,11 @@ func corrupt(r *run, s step) {
 			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
 			bit = digitFlip(data[at], rng)
 		}
+		if isLastEpoch(m.disk, name, data, at) {
+			for _, p := range r.history.livePartitions() {
+				r.history.update(func() { p.lastEpochCorrupt = p.lastEpochCorrupt || p.String() == path.Base(dir) })
+			}
+		}
 		data[at] ^= bit
 		if s.text("file") == "header" && !m.addSegmentDamage(segmentDamage{path: name, at: at, flippedTo: data[at]}) {
 			return ""
@@ -171,6 +176,19 @@ func corrupt(r *run, s step) {
 		})
 		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
 	})
+}
+
+// isLastEpoch reports whether a byte of a file, whose content is data, belongs to the leader epoch of
+// its log's last batch.
+func isLastEpoch(disk *vfs.Mem, name string, data []byte, at int) bool {
+	const epochFrom, epochTo = 12, 16
+	isLater := func(f file) bool { return strings.HasSuffix(f.path, ".log") && f.size > 0 && f.path > name }
+	batches := batchPositions(data)
+	if !strings.HasSuffix(name, ".log") || len(batches) == 0 || slices.ContainsFunc(filesIn(disk, path.Dir(name)), isLater) {
+		return false
+	}
+	at -= batches[len(batches)-1]
+	return epochFrom <= at && at < epochTo
 }
 
 // batchPositions returns the bytes at which the batches of a .log file begin, up to any corruption.

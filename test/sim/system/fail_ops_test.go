@@ -184,6 +184,18 @@ type failedSync struct {
 	path string
 }
 
+// renameUnsynced follows a rename: the file at to is gone, and the one at from has its name.
+func (m *machine) renameUnsynced(from, to string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unsynced = slices.DeleteFunc(m.unsynced, func(f failedSync) bool { return f.path == to })
+	for i := range m.unsynced {
+		if m.unsynced[i].path == from {
+			m.unsynced[i].path = to
+		}
+	}
+}
+
 // checkNotRetried is called when a process begins a file operation. An fsync after one that has
 // failed would succeed without writing what that has dropped. The journal is exempt: its syncs
 // overlap, and after one has failed it counts none.
