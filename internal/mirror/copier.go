@@ -36,6 +36,7 @@ type copier struct {
 	overlap  *record.Header // the log's last batch, while it is to be compared
 	// lackedIn is the lane's generation in which the source has just lacked that batch; 0 for none.
 	lackedIn int64
+	missing  *missingEpochs // while their batches are being compared
 }
 
 // An ending says why a copier has ended by itself.
@@ -85,6 +86,11 @@ func (c *copier) positionLocked() (fetcher.Position, bool) {
 	if tail.End <= c.sourceStart || c.sourceEpoch < 0 { // the source has nothing to compare that with
 		at.Offset, at.LastEpoch = max(tail.End, c.sourceStart), -1
 	}
+	if m := c.missing; m != nil && m.generation == c.lane.generation.Load() {
+		at.Offset, at.LastEpoch = max(m.from, c.sourceStart), m.olderEpoch
+		return at, true
+	}
+	c.missing = nil
 	if c.isCopying() || tail.End <= c.sourceStart || c.lackedIn == c.lane.generation.Load() {
 		c.overlap = nil
 		return at, true
@@ -107,7 +113,8 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	defer func() { <-c.p.copying }()
 	c.lane.received += len(rp.RecordBatches)
 	c.lane.gaps.note(c, told, rp)
-	c.lackedIn = 0
+	missing := c.missing
+	c.lackedIn, c.missing = 0, nil
 	switch err := kerr.ErrorForCode(rp.ErrorCode); {
 	case c.p.copier.Load() != c:
 		return fetcher.Next{Stop: true}
@@ -118,8 +125,9 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 		c.lane.connection.watcher.lookSoon()
 		return c.retry(fmt.Errorf("fetch from the source: %w", explain(err, "Read on the topic")))
 	case rp.DivergingEpoch.EndOffset >= 0:
-		return c.diverged("its leader epoch %d ends at offset %d, and this log has epoch %d up to offset %d",
-			rp.DivergingEpoch.Epoch, rp.DivergingEpoch.EndOffset, told.LastEpoch, told.Offset)
+		return c.epochsDiffer(told, rp.DivergingEpoch)
+	case missing != nil:
+		return c.compareMissing(missing, rp)
 	}
 	batches := rp.RecordBatches
 	if c.overlap == nil {

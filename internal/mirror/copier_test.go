@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/protocol"
@@ -42,6 +43,48 @@ func TestSourceLacksLastBatch(t *testing.T) {
 				} else {
 					b.awaitCopy(a, "t")
 					b.expect("t", 0, "0:a 1:b 2:c")
+				}
+			})
+		})
+	}
+}
+
+// TestSourceLacksLastEpoch: the source counts the copy's last offsets among those of an earlier leader
+// epoch. Its batches show whether it has only forgotten the later one.
+func TestSourceLacksLastEpoch(t *testing.T) {
+	for name, replaced := range map[string]bool{"forgotten": false, "replaced": true} {
+		t.Run(name, func(t *testing.T) {
+			var lacks, lacked atomic.Bool
+			withEditedSource(t, editFetches(func(f fetched) {
+				h, err := record.ParseHeader(f.RecordBatches)
+				switch {
+				case lacks.Swap(false):
+					f.RecordBatches, f.DivergingEpoch.Epoch, f.DivergingEpoch.EndOffset = nil, 0, 4
+					lacked.Store(true)
+				case lacked.Load() && replaced && err == nil && h.BaseOffset == 1:
+					record.SetLeaderEpoch(f.RecordBatches[h.Size():], 0)
+				}
+			}), func(a, b *cluster) {
+				t := a.t
+				a.createTopic("t", 1)
+				a.write("t", 0, "a")
+				a.elect(b, "t", 1)
+				a.write("t", 0, "b")
+				a.write("t", 0, "c")
+				b.mirror(a, "t")
+				b.awaitCopy(a, "t")
+				must(t, b.mirrors.Pause(t.Context(), "m"))
+				time.Sleep(time.Second) // for the last fetch
+				a.write("t", 0, "d")
+				lacks.Store(true)
+				must(t, b.mirrors.Resume(t.Context(), "m", nil))
+
+				if replaced {
+					b.awaitProblem("t", 0, protocol.SourceTruncated)
+					b.expect("t", 0, "0:a 1:b 2:c")
+				} else {
+					b.awaitCopy(a, "t")
+					b.expect("t", 0, "0:a 1:b 2:c 3:d")
 				}
 			})
 		})

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/producerstate"
 )
 
@@ -188,6 +189,16 @@ func (l MirrorLeader) Tail() (MirrorTail, error) {
 		return MirrorTail{}, err
 	}
 	return MirrorTail{v.log.StartOffset(), v.log.End().Offset, v.log.Epochs().Latest()}, nil
+}
+
+// Epochs returns the log's leader epochs, and its end offset.
+func (l MirrorLeader) Epochs() (epochs leaderepoch.Cache, end int64, err error) {
+	v, err := l.serve(protocol.PhaseMirroring)
+	if err != nil {
+		return nil, 0, err
+	}
+	end = v.log.End().Offset
+	return v.log.Epochs().Between(0, end), end, nil
 }
 
 // LastBatch returns the header of the log's last batch. ok is false if the disk does not have that,

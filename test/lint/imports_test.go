@@ -79,7 +79,7 @@ var mayImport = map[string]string{
 	"coordinator/streams":       "metadata protocol/records",
 	"coordinator/txn":           "capacity config coordinator/runner metadata protocol protocol/idletxns protocol/records",
 	"metadata":                  "auth auth/acl capacity protocol protocol/records",
-	"mirror":                    "auth/acl errcode clientconfig config config/foreign coordinator metadata host/view protocol protocol/coordinators protocol/records record replica replica/fetcher transport protocol/handshake protocol/mirrorscope",
+	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
 	"node": "audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
@@ -117,7 +117,7 @@ var mayImport = map[string]string{
 	"queue":                 "auth config coordinator/share protocol queue/state record storage",
 	"quorum":                "protocol/records record storage storage/iosched",
 	"quota":                 "metadata",
-	"replica":               "metadata protocol record replica/ages replica/fetcher replica/outlier replica/repair replica/state schema storage storage/integrity storage/producerstate",
+	"replica":               "metadata protocol record replica/ages replica/fetcher replica/outlier replica/repair replica/state schema storage storage/integrity storage/leaderepoch storage/producerstate",
 	"replica/repair":        "protocol record replica/state storage storage/integrity",
 	"replica/fetcher":       "protocol",
 	"replica/state":         "replica/outlier storage/integrity",
