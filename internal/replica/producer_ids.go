@@ -40,9 +40,13 @@ func (s *Set) trackNewProducers(before, now *metadata.Image) {
 
 // untrackOnRejoin takes back what trackNewProducers has told a replica that was out of sync. Its
 // metadata may have been behind when it skipped deleted or compacted batches, as after a pause.
-// Their producers then have ids from blocks of which it has learned later.
+// Their producers then have ids from blocks of which it has learned later. A delta with several
+// changes of the partition may hide that the replica has left the ISR.
 func (p *Partition) untrackOnRejoin(c metadata.PartitionChange, img *metadata.Image) {
-	if !p.beganTracking || c.Old == nil || slices.Contains(c.Old.ISR, p.set.nodeID) || !slices.Contains(c.New.ISR, p.set.nodeID) {
+	if !p.beganTracking || c.Old == nil || !slices.Contains(c.New.ISR, p.set.nodeID) {
+		return
+	}
+	if slices.Contains(c.Old.ISR, p.set.nodeID) && c.New.PartitionEpoch <= c.Old.PartitionEpoch+1 {
 		return
 	}
 	p.beganTracking = false

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"ottla/internal/base/uuid"
@@ -74,20 +75,25 @@ func TestProducersAfterStart(t *testing.T) {
 }
 
 // TestProducersAfterStaleSkip: a follower skips deleted batches before it learns of the block that
-// their producer's id is from.
+// their producer's id is from. It may learn in one delta that it has left and rejoined the ISR.
 func TestProducersAfterStaleSkip(t *testing.T) {
-	f := newFixture(t, vfs.NewMem(), nil, "/d")
-	f.apply(&records.ProducerIdsRecord{NextProducerID: block + 1000})
-	f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
-	f.ok(f.ready(topicA).view.Load().log.TruncateFullyAndStartAt(100))
-	f.apply(&records.ProducerIdsRecord{NextProducerID: block + 2000})
-	for _, isr := range [][]int32{{2}, {2, 1}} {
-		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.ISR = isr }))
+	for _, perDelta := range []int{1, 3} {
+		f := newFixture(t, vfs.NewMem(), nil, "/d")
+		f.apply(&records.ProducerIdsRecord{NextProducerID: block + 1000})
+		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
+		f.ok(f.ready(topicA).view.Load().log.TruncateFullyAndStartAt(100))
+		missed := []records.Message{&records.ProducerIdsRecord{NextProducerID: block + 2000}}
+		for _, isr := range [][]int32{{2}, {2, 1}} {
+			missed = append(missed, change(topicA, func(r *records.PartitionChangeRecord) { r.ISR = isr }))
+		}
+		for delta := range slices.Chunk(missed, perDelta) {
+			f.apply(delta...)
+		}
+		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
+		p := f.ready(topicA)
+		f.wantContinues(p, "a producer of that block", block+1000, true)
+		f.wantContinues(p, "a later producer", block+2000, false)
 	}
-	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
-	p := f.ready(topicA)
-	f.wantContinues(p, "a producer of that block", block+1000, true)
-	f.wantContinues(p, "a later producer", block+2000, false)
 }
 
 // TestProducersWithApachesIDs: another cluster that began at 0 has the same ids.
