@@ -54,7 +54,7 @@ func (b *Broker) metadata(ctx context.Context, r *transport.Request) (transport.
 	for i := range req.Topics {
 		t := v.named(ctx, req, &req.Topics[i])
 		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code && forbidden[*t.Topic] {
-			t.ErrorCode = kerr.PolicyViolation.Code
+			t.ErrorCode, r.ErrorCode = kerr.PolicyViolation.Code, kerr.PolicyViolation.Code
 		}
 		resp.Topics = append(resp.Topics, t)
 	}

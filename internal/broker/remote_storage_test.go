@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -42,6 +43,7 @@ type remoteNode struct {
 	cl      *kgo.Client
 	dial    func() *testnode.Client
 	metrics prometheus.Gatherer
+	log     nodeLog
 }
 
 // start starts the node, and a client of it.
@@ -54,7 +56,7 @@ func (n *remoteNode) start(settings map[string]string) {
 	maps.Copy(all, settings)
 	network := memnet.New()
 	o := testnode.Options(n.t, n.disk, all)
-	o.Store = n.store
+	o.Store, o.Logger = n.store, slog.New(slog.NewTextHandler(&n.log, nil))
 	b, dial, err := testnode.StartIn(n.t, network, o)
 	if err != nil {
 		n.t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -141,6 +142,10 @@ func (b *brokerRole) coordinatorOptions() coordinator.Options {
 		NodeID: n.view.NodeID, Config: n.view.Static, Authorize: n.authorizer.Allows, Ledgers: n.view.Ledgers, Logger: n.loggers.Named("coordinator"),
 		LogUnconfirmed: func(client *auth.Session, err error) {
 			n.listeners.Server.Note(transport.UnconfirmedCoordinator, client, "error", err)
+		},
+		LogRefusal: func(r runner.Refusal) {
+			client := &auth.Session{ClientID: r.ClientID, Host: strings.TrimPrefix(r.ClientHost, "/")}
+			n.listeners.Server.Note(transport.MemoryLimit, client, "id", r.ID, "error", r.Err)
 		},
 		Log: func(topicID uuid.UUID, partition int32) (runner.Log, error) {
 			return hosting.InternalLog(b.cluster(), b.Replicas, topicID, partition)

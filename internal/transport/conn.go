@@ -325,8 +325,9 @@ func (c *Conn) decode(s *slot, body []byte) error {
 			copies = int64(len(body))
 		}
 	}
-	if cost > smallClaim && !c.peer.login.complete() { // only many tagged fields, or long names
-		return refuse(reasonDecodedTooLarge, "a %s of %d bytes could take %d in memory, too much before authentication", s.req.API.Name, len(body), cost)
+	if login := &c.peer.login; !login.complete() && cost > max(smallClaim, int64(login.rules.MaxBytes)) { // only many tagged fields, or long names
+		return refuse(reasonDecodedTooLarge, "a %s of %d bytes could take %d in memory, more than sasl.server.max.receive.size allows before authentication",
+			s.req.API.Name, len(body), cost)
 	}
 	p := c.pool()
 	if limit := max(p.capacity, int64(c.server.options.MaxRequestBytes)); cost > limit {

@@ -22,8 +22,8 @@ type Logins struct {
 	// Lifetime is for how long a login by a mechanism lasts; 0 for ever. See
 	// connections.max.reauth.ms.
 	Lifetime func(mechanism string) time.Duration
-	// MaxBytes is how large a request may be before the login is complete; see
-	// sasl.server.max.receive.size.
+	// MaxBytes is how large a request may be before the login is complete, in its frame and
+	// decoded; see sasl.server.max.receive.size.
 	MaxBytes int
 	// Delay is how late a failed login is answered; see connection.failed.authentication.delay.ms.
 	Delay time.Duration

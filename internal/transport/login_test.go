@@ -347,3 +347,38 @@ func TestStrangersTakeLittleMemory(t *testing.T) {
 		})
 	}
 }
+
+// TestLargeLoginsFollowTheirLimit: Apache Kafka accepts these up to sasl.server.max.receive.size.
+func TestLargeLoginsFollowTheirLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, answerAll, nil)
+		logins := byName(0)
+		logins.MaxBytes = 512 << 10
+		f.listen("b:9094", Listener{Name: "SASL", Kind: protocol.OnBroker, Logins: logins})
+		versions := func(nameBytes int) kmsg.Request {
+			return &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: strings.Repeat("x", nameBytes), ClientSoftwareVersion: "1"}
+		}
+		c, user := f.dialLogins(), strings.Repeat("u", 250_000)
+		if ask(t, c, versions(30_000)) != 0 || ask(t, c, handshake(1, sasl.PLAIN)) != 0 || ask(t, c, authenticate("\x00"+user+"\x00"+user)) != 0 {
+			t.Error("a login within the limit is refused")
+		}
+		c = f.dialLogins()
+		send(t, c, request(versions(32_700), 1))
+		wantClosed(t, c)
+		wantLines(t, f, `more than sasl.server.max.receive.size allows before authentication" remedy=`)
+	})
+}
+
+// TestStrangerGivesWay: while descriptors are short, a listener for nodes keeps only a few
+// connections that have not authenticated.
+func TestStrangerGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, answerAll, nil)
+		f.listen("b:9094", Listener{Name: "NODES", Kind: protocol.OnBroker, Internal: true, Logins: byName(0)})
+		for range fewStrangers + 1 {
+			ask(t, f.dialLogins(), handshake(1, sasl.PLAIN))
+		}
+		f.closeStranger()
+		wantLines(t, f, `clientId=tester reason=not_logged_in error="the process has too many open files, and this connection has not authenticated; raise the limit`)
+	})
+}

@@ -25,14 +25,14 @@ var closeRemedies = map[string]string{
 	reasonSlowFrame:       "look for pauses of the client or its network; if memory is short, raise queued.max.request.bytes, and otherwise ottla.frame.timeout.ms",
 	reasonStalledReader:   "let the client fetch less at a time, or read faster",
 	reasonSlowHandshake:   "look for pauses of the client or its network, or raise ottla.frame.timeout.ms",
-	reasonDecodedTooLarge: "split the request, or raise queued.max.request.bytes",
+	reasonDecodedTooLarge: "split the request, or raise the key that the error names",
 	reasonDemoted:         "the client continues at other brokers; ottla cluster health names the disk to repair",
 }
 
 // codeRemedies has the error codes that are logged, with what to do about each. The message of a
 // response is more precise, but many responses have none.
 var codeRemedies = map[int16]string{
-	kerr.PolicyViolation.Code:          "ottla cluster health names a memory limit that is reached, and its key, unless the message has another cause",
+	kerr.PolicyViolation.Code:          "keep to the limit, topic policy or mirror that the message names, or change it; without a message, see ottla cluster health and the topic policies",
 	kerr.InvalidRequest.Code:           "correct the request",
 	kerr.InvalidConfig.Code:            "correct the setting",
 	kerr.InvalidPartitions.Code:        "choose another number of partitions",
@@ -58,6 +58,7 @@ const (
 	earlyFetch             Notice = "responded early to a Fetch"
 	ShortenedFetch         Notice = "shortened a Fetch response"
 	EvictedResponse        Notice = "gave up a response of remote records"
+	MemoryLimit            Notice = "refused a request at a memory limit"
 	TooManyProducers       Notice = "a new producer makes others expire early"
 	ProducersLoading       Notice = "refused a batch while the producer state is being restored"
 	UnconfirmedLeader      Notice = "refused a request at an unconfirmed leader"
@@ -68,6 +69,7 @@ var noticeRemedies = map[Notice]string{
 	earlyFetch:             "waiting requests keep too much memory: raise queued.max.request.bytes, or fetch fewer partitions",
 	ShortenedFetch:         "unsent responses keep too many segments open: raise the limit of open files (ulimit -n)",
 	EvictedResponse:        "they have left the cache before the client read them: free space in a log directory, or raise ottla.memory.limit",
+	MemoryLimit:            "delete what is unused, or raise the key that the error names, or ottla.memory.limit",
 	TooManyProducers:       "reuse producers instead of creating one for each record, or raise ottla.max.producer.ids or ottla.memory.limit",
 	ProducersLoading:       "the client tries again; if this lasts, see what ottla cluster health says of the partition and the object store",
 	UnconfirmedLeader:      remedyUnconfirmed,

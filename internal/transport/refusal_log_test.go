@@ -62,7 +62,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 			wantID(t, c, 1)
 		}
 		wantLines(t, f, `clientId=tester api=CreateTopics error=POLICY_VIOLATION message="raise a key" remedy=`,
-			`clientId=tester api=CreateDelegationToken error=POLICY_VIOLATION message="" remedy="ottla cluster health names`,
+			`clientId=tester api=CreateDelegationToken error=POLICY_VIOLATION message="" remedy="keep to the limit, topic policy or mirror`,
 			`clientId=tester api=Produce error=INVALID_RECORD message="" remedy="correct the records`)
 	})
 }

@@ -3,7 +3,6 @@ package runner
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"ottla/internal/capacity"
 	"ottla/internal/metadata"
@@ -31,23 +30,12 @@ func (r *Record) Owner(known string) string {
 	return known
 }
 
-// A Refusal is a task that the runner performs itself: to log that a request was refused at a
-// memory limit. Many of Kafka's responses have no field for the reason.
+// A Refusal is the task to log that a request was refused at a memory limit. Many of Kafka's
+// responses have no field for the reason. It goes to Options.LogRefusal at once.
 type Refusal struct {
 	Err                  error
 	ID                   string // of the group, or the transactional id
 	ClientID, ClientHost string
-}
-
-// refusalLogInterval is the least time between two refusals that a runner logs.
-const refusalLogInterval = 10 * time.Second
-
-func (r *Runner[Op]) logRefusal(refusal Refusal) {
-	now, last := time.Now(), r.refusalLogged.Load()
-	if (last == nil || now.Sub(*last) >= refusalLogInterval) && r.refusalLogged.CompareAndSwap(last, &now) {
-		r.options.Logger.Warn("refused a request at a memory limit", "id", refusal.ID, "clientId", refusal.ClientID,
-			"clientHost", refusal.ClientHost, "error", refusal.Err)
-	}
 }
 
 // A portion keeps the limits of a runner's ledgers in step with the partitions that it has loaded.

@@ -59,6 +59,8 @@ type Options[Op any] struct {
 	// IsHarmless reports whether an answer may leave although this broker may have been replaced.
 	// nil: none may.
 	IsHarmless func(response any) bool
+	// LogRefusal must not block. It may be nil.
+	LogRefusal func(Refusal)
 	Settings   Settings
 	Logger     *slog.Logger
 }
@@ -80,8 +82,7 @@ type Runner[Op any] struct {
 	loading chan struct{} // has room for each partition that may be loaded now
 	wait    sync.WaitGroup
 
-	portion       portion
-	refusalLogged atomic.Pointer[time.Time] // nil: never
+	portion portion
 
 	mu struct {
 		sync.RWMutex

@@ -88,11 +88,11 @@ func (p *partition[Op]) hold(out Output) {
 		delete(p.parked, a.Ticket)
 	}
 	for _, t := range out.Tasks {
-		if refusal, ok := t.(Refusal); ok {
-			p.runner.logRefusal(refusal)
-			continue
+		if refusal, ok := t.(Refusal); !ok {
+			p.tasks = append(p.tasks, heldTask{task: t, end: notAppended})
+		} else if log := p.runner.options.LogRefusal; log != nil {
+			log(refusal)
 		}
-		p.tasks = append(p.tasks, heldTask{task: t, end: notAppended})
 	}
 	if out.Checkpoint {
 		p.tasks = append(p.tasks, heldTask{task: checkpoint(p.end), end: notAppended})

@@ -159,11 +159,22 @@ func TestScripts(t *testing.T) {
 		file := files[i]
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
-			if f := runApart(t.Context(), readPlan(t, file)); f != nil {
+			f, trace := traceApart(t.Context(), readPlan(t, file))
+			if f != nil {
 				t.Errorf("%s: %s\n%s", f.kind, f.detail, f.trace)
+			} else if line, ok := scriptLines[filepath.Base(file)]; ok && !regexp.MustCompile(line).MatchString(trace) {
+				t.Errorf("no node has logged %s\n%s", line, trace)
 			}
 		})
 	}
+}
+
+// scriptLines has the pattern of a line that a node must log, by script. These refusals need a
+// cluster with a fault.
+var scriptLines = map[string]string{
+	"offsets-at-deposed-coordinator.txt": `unconfirmed coordinator.* clientId=system-.* remedy="bring back`,
+	"resume-at-former-leader.txt":        `unconfirmed leader.* clientId=system-.* remedy="bring back`,
+	"sick-broker.txt":                    `clientId=\w.* reason=close_answer .*ottla cluster health names the disk`,
 }
 
 func readPlan(t *testing.T, file string) plan {
