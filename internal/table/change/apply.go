@@ -33,6 +33,9 @@ func (b *Batch) Statistics() []int {
 // table's data files. It may be called again, also with other files. An error that does not pass
 // with time wraps [ErrDiffers] or [ErrCannotApply].
 func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.File, opts datafile.Options) (_ Result, err error) {
+	if err := b.survey(ctx); err != nil { // A rebuild may end without a record.
+		return Result{}, err
+	}
 	result := Result{Table: b.table}
 	state := &result.Table.State
 	state.Marks = maps.Clone(b.marks)

@@ -12,12 +12,13 @@
 //   - columns.go and migration.go follow the source's columns, and rewrite older rows;
 //   - order.go orders the changes of a key, and a truncation, across partitions;
 //   - check.go compares the old row of a change with the table's;
-//   - repeat.go drops the repeated changes that a rebuild has superseded.
+//   - repeat.go drops the repeated changes that a rebuild has superseded, which past.go finds.
 //
 // docs/reference/table-changes.md has the rules as users see them.
 package change
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,8 @@ type Options struct {
 	Inexact bool
 	// Rebuilding says that the table is to have only the rows of a new snapshot, and later changes.
 	Rebuilding bool
+	// Topic may be nil for a table that was never rebuilt.
+	Topic *Topic
 }
 
 // State is what one Batch passes to the next. The caller commits it with the offsets, as JSON. It
@@ -88,8 +91,8 @@ type State struct {
 	Marks    map[int32]Mark `json:"marks,omitempty"` // by partition
 	Order    Order          `json:"order,omitzero"`
 	Snapshot Snapshot       `json:"snapshot,omitzero"`
-	// Skipped is the moment of the newest statement that a user has accepted.
-	Skipped    Moment     `json:"skipped,omitzero"`
+	// Skipped has the hashes of the last changes that a user has skipped, or that were excused.
+	Skipped    []uint64   `json:"skippedHashes,omitempty"`
 	Superseded Superseded `json:"superseded,omitzero"`
 }
 
@@ -114,6 +117,7 @@ type Batch struct {
 	marks     map[int32]Mark
 	unmarked  bool // the table may have changes from a partition that has no Mark
 	moves     moves
+	past      past
 	plans     map[*layout]*plan // for table.Schema
 	settled   *layout           // has exactly the live columns of table.State
 	event     event
@@ -133,7 +137,7 @@ type plan struct {
 func NewBatch(format Format, table Table, o Options) (*Batch, error) {
 	b := &Batch{
 		format: format, options: o, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State),
-		marks: map[int32]Mark{}, ledger: newLedger(table.State.Order, o), unmarked: len(table.State.Key) > 0,
+		marks: map[int32]Mark{}, ledger: newLedger(table.State.Order, o), unmarked: len(table.State.Key) > 0, past: past{topic: o.Topic},
 	}
 	maps.Copy(b.marks, table.State.Marks)
 	if _, err := merge.NewSet(table.Schema, table.State.Key); err != nil && len(table.State.Key) > 0 {
@@ -153,42 +157,60 @@ func (b *Batch) Bytes() int64 {
 // Add adds the changes of a record, and keeps no reference to it. The records of a partition must
 // come in the order of their offsets.
 //
-// An error is [ErrCommitFirst], or wraps either [rows.ErrUnavailable] or [ErrCannotApply]. The
-// Batch then is as before the call, so the earlier records can still be applied.
+// An error is [ErrCommitFirst], or wraps [ErrCannotApply], [rows.ErrUnavailable] or one of
+// [Topic.Read]. The Batch then is as before the call, so the earlier records can still be applied.
 func (b *Batch) Add(ctx context.Context, r *rows.Record) error {
-	return refusal(r, b.add(ctx, r, false))
+	switch err := b.add(ctx, r, false); {
+	case !isLasting(err):
+		return err
+	case b.repeatsSkipped(ctx, r):
+		return b.accept(ctx, r)
+	default:
+		return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
+	}
 }
 
-// Accept is [Batch.Add] for a record whose [ErrAltered] a user has accepted. Older rows lack the
-// new values, and later records with the same columns are no error.
+// Accept is [Batch.Add] for a record whose [ErrCannotApply] a user has accepted, also for when the
+// connector repeats it. After [ErrAltered] it is applied: older rows lack the new values, and later
+// records with the same columns are no error. Otherwise it is skipped.
 func (b *Batch) Accept(ctx context.Context, r *rows.Record) error {
-	return refusal(r, b.add(ctx, r, true))
+	err := b.accept(ctx, r)
+	if err == nil {
+		b.skip(ctx, r)
+	}
+	return err
 }
 
-func refusal(r *rows.Record, err error) error {
-	if err == nil || errors.Is(err, rows.ErrUnavailable) || errors.Is(err, ErrCommitFirst) {
+func (b *Batch) accept(ctx context.Context, r *rows.Record) error {
+	if err := b.add(ctx, r, true); !isLasting(err) {
 		return err
 	}
-	return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
+	return nil
+}
+
+// isLasting reports whether an error of add is the record's fault.
+func isLasting(err error) bool {
+	_, unread := errors.AsType[readError](err)
+	return err != nil && !unread && !errors.Is(err, rows.ErrUnavailable) && !errors.Is(err, ErrCommitFirst)
 }
 
 func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
-	e := &b.event
+	if err := b.survey(ctx); err != nil {
+		return err
+	}
+	e, previous := &b.event, b.marks[r.Partition]
 	e.reset(r, b.table, b.options)
-	err := b.format.decode(ctx, r, e)
-	previous := b.marks[r.Partition]
-	if e.superseded(previous) { // Then it does not matter whether it could be applied.
+	decodeErr := b.format.decode(ctx, r, e)
+	superseded, err := b.superseded(ctx, r, e, previous)
+	if superseded { // Then it does not matter whether it could be applied.
 		previous.SupersededTo = r.Offset + 1
 		b.marks[r.Partition] = previous
 		return nil
 	}
-	if err != nil {
+	if err := cmp.Or(err, decodeErr); err != nil {
 		return err
 	}
 	mark := b.mark(e)
-	if accepted && len(e.changes) == 0 {
-		e.State.Skipped = later(e.State.Skipped, e.at)
-	}
 	if e.awaitsSnapshot() {
 		accepted, e.trust = true, distrusted
 	}
@@ -196,7 +218,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	if !settled && len(e.changes) > 0 && e.layout.columns != nil {
 		settled = e.compareColumns()
 	}
-	if e.altered != nil && !accepted && !e.State.Empty && !e.repeatsSkipped() {
+	if e.altered != nil && !accepted && !e.State.Empty {
 		return e.altered
 	}
 	if e.migrates && (b.set != nil || b.ledger.cleared || !b.migration.admits(e.steps)) {
@@ -215,7 +237,9 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	if mark != (Mark{}) {
 		b.marks[r.Partition] = mark
 	}
-	b.collect(e, p)
+	if b.collect(e, p); e.excused {
+		b.skip(ctx, r)
+	}
 	return nil
 }
 
@@ -283,7 +307,7 @@ func (b *Batch) collect(e *event, p *plan) {
 	b.load.add(e)
 	starts := b.table.State.Snapshot.add(e)
 	if b.options.Rebuilding {
-		b.table.State.Superseded.add(e, starts)
+		b.table.State.Superseded.add(e, b.marks[e.partition], starts)
 	}
 	switch {
 	case e.truncates && e.altered == nil:

@@ -29,6 +29,9 @@ type harness struct {
 	offset  int64
 	sentMs  int64
 	options Options
+	// records are the topic. Those below the offset deleted are gone.
+	records []rows.Record
+	deleted int64
 }
 
 func newHarness(t *testing.T, format Format) *harness {
@@ -37,9 +40,33 @@ func newHarness(t *testing.T, format Format) *harness {
 
 func newHarnessWith(t *testing.T, format Format, o Options) *harness {
 	h := &harness{t: t, format: format, options: o, dir: datafile.Dir{Location: "s3://b/t", Store: objstore.NewDirectory(vfs.NewMem(), "/store")}}
+	h.options.Topic = &Topic{Format: Debezium(decoder()), Read: h.read}
+	if c, ok := format.(*canal); ok {
+		h.options.Topic.Format = Canal(c.source)
+	}
 	h.table.Schema, h.table.LastID = NewSchema()
 	h.begin()
 	return h
+}
+
+func (h *harness) read(_ context.Context, partition int32, from, to int64, visit func(*rows.Record) error) (err error) {
+	if from < h.deleted {
+		err = visit(nil)
+	}
+	for _, r := range h.records {
+		if err == nil && r.Partition == partition && max(from, h.deleted) <= r.Offset && r.Offset < to {
+			err = visit(&r)
+		}
+	}
+	return err
+}
+
+// produce adds a record to the topic. An empty key or value is null.
+func (h *harness) produce(partition int, key, value string) rows.Record {
+	h.offset++
+	r := rows.Record{Partition: int32(partition), Offset: h.offset, Timestamp: h.sentMs, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
+	h.records = append(h.records, r)
+	return r
 }
 
 func (h *harness) check(err error) {
@@ -55,10 +82,10 @@ func (h *harness) begin() {
 	h.check(err)
 }
 
-// try adds a record, and then overwrites it. An empty key or value is null.
+// try adds a record, and then overwrites it.
 func (h *harness) try(partition int, key, value string) error {
-	h.offset++
-	r := rows.Record{Partition: int32(partition), Offset: h.offset, Timestamp: h.sentMs, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)}
+	r := h.produce(partition, key, value)
+	r.Key, r.Value = slices.Clone(r.Key), slices.Clone(r.Value)
 	defer clear(r.Key)
 	defer clear(r.Value)
 	return h.feed((*Batch).Add, &r)

@@ -32,6 +32,7 @@ func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 	}
 	tokens, spelling := sqlTokens(sql[:min(len(sql), maxDDLBytes)])
 	named := namesTable(tokens, string(message.GetStringBytes("database")), e.State.Source)
+	e.excused = (ours || named) && e.options.Partitions == 1 && (len(e.State.Key) == 0 || e.State.Empty)
 	switch {
 	case kind == "RENAME" && named: // Another table may have taken its place, as with gh-ost.
 		e.alter("the source table was renamed or replaced")
@@ -87,8 +88,8 @@ func (e *event) renameColumns(renames []rename) {
 // all of the column's values.
 func (e *event) undoRename(name string) {
 	for at, c := range e.State.Columns {
-		if c.Former == name && e.ms < c.Renamed.Ms {
-			c.Former, c.Renamed = "", Moment{}
+		if slices.Contains(c.formerNames(), name) && e.ms < c.Renamed.Ms {
+			c.Former, c.Earlier, c.Renamed = "", "", Moment{}
 			e.setColumn(at, c)
 		}
 	}
@@ -104,7 +105,10 @@ func (e *event) addColumn(a addition) {
 	} else if at = len(known); at >= rows.MaxColumns {
 		return
 	}
-	since := later(e.at, e.State.Newest)
+	since := e.at
+	if e.options.Partitions > 1 {
+		since = later(e.at, e.State.Newest)
+	}
 	next := Column{Name: name, SinceMs: since.Ms, Filled: a.filled, Default: constantOf(a.value), Unseen: true}
 	switch {
 	case a.conditional && old.live():
@@ -121,7 +125,7 @@ func (e *event) addColumn(a addition) {
 	case !hasRows(known):
 		next.Default = Constant{}
 	default:
-		if next.Partial = !next.Default.Valid; a.filled && next.Partial && !(old.Partial && old.Filled && old.SinceMs >= e.ms) {
+		if next.Partial = !next.Default.Valid; a.filled && next.Partial {
 			e.alter(addedWithValues, name)
 		}
 		next.ID = e.replaceField(old.ID, typed.Field{Name: a.name, Type: a.typ}, step{fill: next.Default})

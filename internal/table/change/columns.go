@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/rows"
@@ -40,8 +41,10 @@ type Column struct {
 	Unseen bool `json:"u,omitempty"`
 	// Ordinal is the column's place in the newest rows, from 1.
 	Ordinal int `json:"x,omitempty"`
-	// Former is the name that the column had up to Renamed.
+	// Former is the name that the column had up to Renamed. Earlier has some before that, newest
+	// first and separated by NUL, since columns must be comparable.
 	Former  string `json:"w,omitempty"`
+	Earlier string `json:"y,omitempty"`
 	Renamed Moment `json:"r,omitzero"`
 	// Successor says that the rename gave it the name of a dropped column.
 	Successor bool `json:"z,omitempty"`
@@ -53,6 +56,14 @@ func (c Column) since() Moment   { return Moment{c.SinceMs, c.SincePosition} }
 func (c Column) dropped() Moment { return Moment{c.DroppedMs, c.DroppedPosition} }
 func (c Column) formed() Moment  { return later(c.since(), Moment{c.FormMs, c.FormPosition}) }
 func (c Column) live() bool      { return c.ID != 0 && c.DroppedMs == 0 }
+
+// maxEarlier bounds the names in [Column.Earlier].
+const maxEarlier = 8
+
+// formerNames returns them newest first.
+func (c Column) formerNames() []string {
+	return strings.FieldsFunc(c.Former+"\x00"+c.Earlier, func(r rune) bool { return r == 0 })
+}
 
 // A Form tells apart the types of a database that share a column of the table.
 type Form struct {
@@ -145,14 +156,19 @@ func (e *event) late() bool {
 // useFormerNames gives the columns of a row from before a rename their names of today.
 func (e *event) useFormerNames(c *conformation) {
 	for _, known := range e.State.Columns {
-		from, to := indexOf(c.columns, known.Former), indexOf(c.columns, known.Name)
+		from, to := -1, indexOf(c.columns, known.Name)
+		for _, name := range known.formerNames() {
+			if from = indexOf(c.columns, name); from >= 0 {
+				break
+			}
+		}
 		if known.Successor && from < 0 && to >= 0 && known.since().after(e.at) {
 			c.drop(to) // The row is older than this column, and has the one that it replaced.
 		}
-		if known.Former == "" || from < 0 || e.at.after(known.Renamed) {
+		if from < 0 || e.at.after(known.Renamed) {
 			continue
 		}
-		reused := indexOf(e.State.Columns, known.Former)
+		reused := indexOf(e.State.Columns, c.columns[from].Name)
 		if to >= 0 && reused >= 0 && e.State.Columns[reused].live() {
 			continue // The statement has also added a column of the former name.
 		}

@@ -27,11 +27,11 @@ func readSource(source rows.Datum, isRead bool, e *event) {
 	if isRead {
 		e.origin, e.snapshot = fromSnapshot, snapshotMarkers[string(text("snapshot"))]
 	}
-	name := columnName(string(slices.Concat(text("db"), []byte("."), text("schema"), []byte("."), text("table"))))
+	e.source = columnName(string(slices.Concat(text("db"), []byte("."), text("schema"), []byte("."), text("table"))))
 	if e.State.Source == "" {
-		e.State.Source = name
+		e.State.Source = e.source
 	}
-	e.State.Merged = e.State.Merged || e.State.Source != name
+	e.State.Merged = e.State.Merged || e.State.Source != e.source
 }
 
 // keepsPositions reports whether the event's row gets positionField. A table that has other columns

@@ -12,6 +12,8 @@ import (
 type Format interface {
 	// decode fills e. The rows may alias r, and are valid until the next call.
 	decode(ctx context.Context, r *rows.Record, e *event) error
+	// identify ends the validity of decode's rows, if the Format is the same.
+	identify(ctx context.Context, r *rows.Record, a *typed.Arena) (identity, error)
 }
 
 // The positions in recordFields.
@@ -83,12 +85,14 @@ type event struct {
 	// A Format sets these.
 	ms        int64  // the time of the changes, as rows have it
 	at        Moment // in the source
+	source    string // Debezium's database and table
 	row       int64  // orders the changes of one at.Position
 	serial    bool   // positions have the order of commits, as in a binary log
 	madeMs    int64  // when the connector made the record, or 0
 	origin    origin
 	snapshot  snapshotMarker
 	truncates bool
+	excused   bool // a statement that may need a pause, but met no rows
 	layout    *layout
 	changes   []change
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/merge"
@@ -161,6 +162,8 @@ func (e *event) renameColumn(at int, name, fieldName string) {
 		old.Name = column.Name
 		e.setField(others, c.ID, old)
 	}
+	earlier := c.formerNames()
+	c.Earlier = strings.Join(earlier[:min(len(earlier), maxEarlier)], "\x00")
 	c.Name, c.Former, c.Renamed = name, c.Name, later(e.at, e.State.Newest)
 	e.setColumn(at, c)
 }

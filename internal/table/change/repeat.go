@@ -1,49 +1,106 @@
 package change
 
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ottla/internal/table/rows"
+)
+
 // A connector that restarts repeats its log from some point on. That converges, unless the table
 // has got past a migration by other means: a rebuild, or a record that a user has skipped.
+//
+// A rebuild's snapshot is requested after it began, so the snapshot includes every change that the
+// topic had then. Such a change has no effect when it comes again. The topic is the evidence: it
+// has the same change, or one that is further in the same log. Without evidence a change is
+// applied, since a dropped one would be lost unnoticed.
 
-// Superseded is the part of a [State] that tells the changes from before a rebuild, whose rows
-// include them. It is zero if the table was not rebuilt.
+// Superseded is the part of a [State] that tells the changes which a rebuild's rows include. It is
+// zero if the table was not rebuilt.
 type Superseded struct {
-	// Moment is that of the rebuild's blocking snapshot, or else of its first change from the log.
+	// The topic has those changes below Offsets. That is nil if the topic has lost some of them.
+	Offsets []int64 `json:"offsets,omitempty"`
+	// LatestMs is the latest of their times in the source.
+	LatestMs int64 `json:"latestMs,omitempty"`
+	// MingledMs is the earliest time of a change of Canal that came after Offsets for the first
+	// time, and yet is no later than LatestMs; 0 if there is none.
+	MingledMs int64 `json:"mingledMs,omitempty"`
+	// The log of Source had come to Moment. That outlasts the records, and saves looking for them.
+	Source string `json:"source,omitempty"`
 	Moment
-	// Settled says that no unread partition has an earlier one.
-	Settled bool `json:"settled,omitempty"`
+	// Surveyed says that the fields above were set.
+	Surveyed bool `json:"surveyed,omitempty"`
 	// Resending says that the rebuild has read a row which may be of a snapshot.
 	Resending bool `json:"resending,omitempty"`
 }
 
-// add takes an event of a rebuild. starts says that it begins the snapshot.
-func (s *Superseded) add(e *event, starts bool) {
-	s.Resending = s.Resending || len(e.changes) > 0 && e.origin != fromLog && !e.layout.keyOnly
-	switch {
-	case starts:
-		s.Moment, s.Settled = Moment{min(e.at.Ms, e.sentMs), e.at.Position}, true
-	case s.Settled || len(e.changes) == 0 || e.origin != fromLog:
-	case s.Ms == 0:
-		s.Moment, s.Settled = e.at, e.options.Partitions == 1
-	default:
-		s.Moment = Moment{min(s.Ms, e.at.Ms), min(s.Position, e.at.Position)}
+// survey finds how far the connector had come when the rebuild began.
+func (b *Batch) survey(ctx context.Context) error {
+	s := &b.table.State.Superseded
+	if s.Surveyed || b.options.Topic == nil || len(b.options.Topic.Rebuild) == 0 {
+		return nil
 	}
+	offsets := b.options.Topic.Rebuild
+	if _, err := b.past.search(ctx, offsets, &b.past.latest.Ms); err != nil {
+		return err
+	}
+	latest := b.past.latest
+	s.Offsets, s.LatestMs, s.Source, s.Moment, s.Surveyed = offsets, latest.Ms, latest.source, latest.Moment, true
+	return nil
 }
 
-// superseded reports whether the event is from before the table's rebuild, and so has no effect. In
-// doubt it is not: a repeated change may pause the table, but a dropped one is lost unnoticed. So
-// none of Canal's is, whose times are those of the statements' starts.
-func (e *event) superseded(m Mark) bool {
-	s := e.State.Superseded
-	switch {
-	case s.Ms <= 0 || e.State.Merged || e.options.Rebuilding && !s.Settled:
-		return false
-	case e.origin == fromNowhere: // A tombstone follows its delete.
-		return e.layout != nil && e.layout.keyOnly && m.SupersededTo != 0 && m.SupersededTo == e.offset
-	case e.origin != fromLog || e.at.Position == 0 || e.at.Position >= s.Position:
-		return false
-	case e.serial: // The time only tells another server's positions.
-		return e.at.Ms <= s.Ms+snapshotSlackMs
+// add takes an event of a rebuild, since the snapshot also includes the changes between the
+// rebuild's beginning and its own. starts says that the event begins a blocking one.
+func (s *Superseded) add(e *event, m Mark, starts bool) {
+	if e.awaitsSnapshot() && e.origin == fromSnapshot {
+		s.Offsets, s.LatestMs = []int64{e.offset}, max(s.LatestMs, m.Ms)
 	}
-	return e.at.Ms < s.Ms-snapshotSlackMs // An open transaction has lower positions, but ends later.
+	s.Resending = s.Resending || len(e.changes) > 0 && e.origin != fromLog && !e.layout.keyOnly
+	if !starts || e.at.Position == 0 {
+		return
+	}
+	ms := min(e.at.Ms, e.sentMs) - snapshotSlackMs - 1 // An open transaction has lower positions, but ends later.
+	if e.serial {                                      // The time only tells another server's positions.
+		ms = min(e.at.Ms, e.sentMs) + snapshotSlackMs
+	}
+	s.Source, s.Moment = e.source, Moment{max(s.Ms, ms), e.at.Position - 1}
+}
+
+// superseded reports whether the event of a record has no effect. m is the Mark before it.
+func (b *Batch) superseded(ctx context.Context, r *rows.Record, e *event, m Mark) (bool, error) {
+	s := &e.State.Superseded
+	if int(e.partition) < len(s.Offsets) && e.offset < s.Offsets[e.partition] { // The log has diverged.
+		s.Offsets = nil
+	}
+	switch {
+	case e.origin == fromNowhere: // A tombstone follows its delete.
+		return e.layout != nil && e.layout.keyOnly && m.SupersededTo != 0 && m.SupersededTo == e.offset, nil
+	case e.origin == fromSnapshot:
+		return false, nil
+	case 0 < e.at.Position && e.at.Position <= s.Position && e.at.Ms <= s.Ms && e.source == s.Source:
+		// A position alone proves nothing: open transactions have lower ones, and so may another
+		// server, or a restored one. Neither does a time, which may be that of a statement's start.
+		return true, nil
+	case e.at.Ms > s.LatestMs || s.Offsets == nil:
+		return false, nil
+	}
+	found, certain, err := b.past.has(ctx, s.Offsets, r)
+	if !found && !certain { // If this is a repeat, the repeats after it must undo it.
+		s.Offsets = nil
+	}
+	if !found && e.origin == fromSeconds && len(e.changes) > 0 {
+		s.MingledMs = min(cmp.Or(s.MingledMs, e.at.Ms), e.at.Ms)
+	}
+	return found && !s.mayRemoveAgain(e), err
+}
+
+// mayRemoveAgain reports whether an event may be new although the topic has its like, and must be
+// applied in that case. Canal has no positions, so it sends the same for a change that is made
+// twice in a second. The updates of a rebuild restore any row that exists, but remove none.
+func (s *Superseded) mayRemoveAgain(e *event) bool {
+	removes := func(c change) bool { return c.op == opDelete || c.op == opMove }
+	return s.MingledMs != 0 && e.at.Ms >= s.MingledMs && (e.truncates || slices.ContainsFunc(e.changes, removes))
 }
 
 // awaitsSnapshot reports whether a snapshot is yet to send all rows again, after the event. What a
@@ -52,10 +109,21 @@ func (e *event) awaitsSnapshot() bool {
 	return e.options.Rebuilding && e.options.Partitions == 1 && !e.State.Superseded.Resending && (e.origin == fromLog || e.origin == fromSnapshot)
 }
 
-// repeatsSkipped reports whether the event is a statement, and no newer than one that a user has
-// skipped.
-func (e *event) repeatsSkipped() bool {
-	return len(e.changes) == 0 && e.State.Skipped.Ms != 0 && !e.at.after(e.State.Skipped)
+// maxSkipped bounds [State.Skipped], which every snapshot repeats.
+const maxSkipped = 64
+
+// skip remembers a record that the table has got past, so that it causes no pause if repeated.
+func (b *Batch) skip(ctx context.Context, r *rows.Record) {
+	if id, _ := b.format.identify(ctx, r, &b.event.arena); id.hash != 0 && !slices.Contains(b.table.State.Skipped, id.hash) {
+		skipped := append(slices.Clone(b.table.State.Skipped), id.hash)
+		b.table.State.Skipped = skipped[max(len(skipped)-maxSkipped, 0):]
+	}
+}
+
+// repeatsSkipped reports whether a record has the change of one that skip has taken.
+func (b *Batch) repeatsSkipped(ctx context.Context, r *rows.Record) bool {
+	id, _ := b.format.identify(ctx, r, &b.event.arena) // One that does not decode has no hash.
+	return slices.Contains(b.table.State.Skipped, id.hash)
 }
 
 // unlisted is [ErrAltered] with another text.

@@ -1,7 +1,9 @@
 package change
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,50 +13,183 @@ import (
 // rebuild begins with an empty table, as a rebuild does.
 func (h *harness) rebuild() {
 	h.files, h.table, h.options.Rebuilding = nil, Table{}, true
+	h.options.Topic.Rebuild = slices.Repeat([]int64{h.offset + 1}, h.options.Partitions)
 	h.table.Schema, h.table.LastID = NewSchema()
 	h.begin()
 }
 
 func (h *harness) publish() {
-	h.options.Rebuilding = false
+	h.commit()
+	h.options.Rebuilding, h.options.Topic.Rebuild = false, nil
 	h.commit()
 }
 
-// The migration has multiplied v, and added a column with values.
+// The migration has multiplied v, and added a column with values. All of that happens within a
+// millisecond, and no row changes during the snapshot.
 func TestRepeatsFromBeforeRebuild(t *testing.T) {
-	for _, c := range []struct {
+	for name, c := range map[string]struct {
 		partitions int
 		snapshot   string
 		early      bool // the connector also restarts before the snapshot
-	}{{1, "blocking", false}, {2, "blocking", false}, {1, "incremental", false}, {2, "incremental", false}, {1, "blocking", true}} {
-		t.Run(fmt.Sprint(c), func(t *testing.T) {
+		edit       *strings.Replacer
+	}{
+		"blocking":           {partitions: 1, snapshot: "blocking"},
+		"incremental":        {partitions: 1, snapshot: "incremental"},
+		"before a snapshot":  {partitions: 1, snapshot: "blocking", early: true},
+		"several partitions": {partitions: 2, snapshot: "incremental", early: true},
+		"another connector":  {partitions: 2, snapshot: "blocking", edit: strings.NewReplacer(`"lsn"`, `"scn"`)},
+		"several sources": {partitions: 1, snapshot: "incremental", edit: strings.NewReplacer(
+			`"field":"lsn"}`, `"field":"lsn"},{"type":"string","field":"table"}`, `"lsn":1,`, `"lsn":1,"table":"a",`, `"lsn":`, `"table":"b","lsn":`)},
+	} {
+		t.Run(name, func(t *testing.T) {
 			d := newDatabase(t, Options{Partitions: c.partitions}, field("v", intType))
-			repeated := []message{d.send("c", 1, "", `"v":1`), d.send("d", 2, `"v":5`, ""), {key: idKey(2)}, d.send("c", 2, "", `"v":2`)}
-			d.fields += field("made", `"type":"int64"`)
-			d.ms += 2000
-			repeated = append(repeated, d.message("u", 2, `"v":20,"made":7`, `"v":21,"made":7`))
-			if d.rebuild(); c.early {
-				d.deliver(0, repeated...)
+			record := func(op string, id int, before, after string) message {
+				m := d.message(op, id, before, after)
+				m.value = cmp.Or(c.edit, strings.NewReplacer()).Replace(m.value)
+				return m
 			}
-			d.ms += 2000
+			repeated := []message{record("c", 1, "", `"v":1`), record("d", 2, `"v":5`, ""), {key: idKey(2)}, record("c", 2, "", `"v":2`)}
+			d.fields += field("made", `"type":"int64"`)
+			d.lsn++ // for the open transaction
+			repeated = append(repeated, record("u", 2, `"v":20,"made":7`, `"v":21,"made":7`))
+			for _, m := range repeated {
+				d.sentMs = d.ms
+				d.produce(c.partitions-1, m.key, m.value)
+			}
+			if d.rebuild(); c.early {
+				d.deliver(c.partitions-1, repeated...)
+			}
 			first, last := "r/first", "r/last"
-			if c.snapshot == "incremental" {
-				d.send("u", 2, `"v":21,"made":7`, `"v":21,"made":7`)
+			if d.ms++; c.snapshot == "incremental" {
 				first, last = "r/incremental", "r/incremental"
 			}
-			open := d.message("c", 3, "", `"v":3,"made":8`) // Its transaction ends after the snapshot's start.
-			open.value = strings.Replace(open.value, fmt.Sprint(d.ms), fmt.Sprint(d.ms+2001), 1)
-			d.ms += 2000
-			d.deliver(0, d.message(first, 1, "", `"v":10,"made":7`), d.message(last, 2, "", `"v":21,"made":7`))
+			d.deliver(0, record(first, 1, "", `"v":10,"made":7`), record(last, 2, "", `"v":21,"made":7`))
 			d.publish()
-			for _, m := range append(repeated, open) {
+			d.lsn = 3
+			for _, m := range append(repeated, record("c", 3, "", `"v":3,"made":8`)) {
 				m.ms = d.ms + 5000
 				d.deliver(c.partitions-1, m)
 				d.commit()
 			}
 			d.expect("{id: 1, v: 10, made: 7}", "{id: 2, v: 21, made: 7}", "{id: 3, v: 3, made: 8}")
+
+			d.lsn, d.ms = 0, d.ms+9000 // The database is restored from a backup.
+			d.fields += field("more", `"type":"int64"`)
+			m := record("c", 4, "", `"v":4,"made":8,"more":9`)
+			d.refuses(m.key, m.value, `"more"`)
 		})
 	}
+}
+
+// Without the first original, its repeat is applied. So the later ones must be.
+func TestOriginalsAreGone(t *testing.T) {
+	h := newHarnessWith(t, Canal(""), onePartitionOnly)
+	binlog := []string{wrote("INSERT", 1, 1, 7).message, wrote("DELETE", 2, 1, 7).message, wrote("UPDATE", 9, 2, 8).message}
+	h.add("", binlog[0])
+	h.add("", binlog[1])
+	h.deleted = h.offset
+	h.rebuild()
+	h.add("", binlog[2])
+	h.publish()
+	for _, m := range binlog {
+		h.add("", m)
+		h.commit()
+	}
+	h.expect("{id: 2, v: 8}")
+}
+
+func TestPositionOutlastsOriginals(t *testing.T) {
+	d := newDatabase(t, onePartitionOnly, field("v", intType))
+	repeated := d.send("c", 1, "", `"v":1`)
+	d.rebuild()
+	d.send("r/incremental", 1, "", `"v":10`)
+	d.publish()
+	d.deleted = d.offset
+	d.deliver(0, repeated)
+	d.expect("{id: 1, v: 10}")
+}
+
+// The new server has the same transactions at higher positions.
+func TestRepeatAfterFailover(t *testing.T) {
+	d := newDatabase(t, onePartitionOnly, field("v", intType))
+	from := func(file, gtid string, m message) message {
+		m.value = strings.NewReplacer(`"field":"lsn"}`, `"field":"pos"},{"type":"string","field":"file"},{"type":"string","field":"gtid"}`,
+			`"lsn":`, fmt.Sprintf(`"file":%q,"gtid":%q,"pos":`, file, gtid)).Replace(m.value)
+		return m
+	}
+	first, second := d.message("c", 1, "", `"v":1`), d.message("c", 2, "", `"v":2`)
+	d.deliver(0, from("binlog.000001", "0-1-1", first), from("binlog.000001", "0-1-2", second))
+	d.rebuild()
+	d.deliver(0, from("binlog.000001", "", d.message("r/incremental", 1, "", `"v":10`)))
+	d.publish()
+	d.deliver(0, from("binlog.000007", "0-1-1", first), from("binlog.000007", "0-1-9", second)) // That one is new.
+	d.expect("{id: 1, v: 10}", "{id: 2, v: 2}")
+}
+
+// The row is deleted twice in the second in which the rebuild begins.
+func TestCanalDeletesAgain(t *testing.T) {
+	h := newHarnessWith(t, Canal(""), onePartitionOnly)
+	deletion := wrote("DELETE", 1, 1, 7).message
+	h.add("", deletion)
+	h.rebuild()
+	h.add("", wrote("INSERT", 1, 1, 7).message)
+	h.add("", deletion)
+	h.expect()
+}
+
+// The search has to take several steps.
+func TestLongRepeat(t *testing.T) {
+	h := newHarnessWith(t, Canal(""), onePartitionOnly)
+	const seconds = 4 * minStep
+	send := func(second int) {
+		h.sentMs = max(h.sentMs, int64(second)*1000)
+		h.add("", wrote("INSERT", second, second, 7).message)
+	}
+	for second := range seconds {
+		send(second + 1)
+	}
+	h.rebuild()
+	send(seconds + 1)
+	h.publish()
+	for second := minStep; second <= seconds+1; second++ {
+		send(second)
+	}
+	h.expect(fmt.Sprintf("{id: %d, v: 7}", seconds+1))
+}
+
+func TestRepeatOfSkippedRecord(t *testing.T) {
+	d := newDatabase(t, onePartitionOnly, "")
+	keyless, other := d.message("c", 1, "", ""), d.message("c", 2, "", "")
+	d.refuses("", keyless.value, "no key")
+	d.check(d.feed((*Batch).Accept, &d.records[0]))
+	d.commit()
+	d.add("", keyless.value)
+	d.refuses("", other.value, "no key")
+}
+
+// The connector repeats several migrations of one column.
+func TestRepeatedMigrationsOfOneColumn(t *testing.T) {
+	t.Run("renamed twice", func(t *testing.T) {
+		d := newDatabase(t, onePartitionOnly, "")
+		var log []message
+		for id, name := range []string{"a", "b", "c"} {
+			d.fields = field(name, intType) + field("last", intType)
+			log = append(log, d.send("c", id, "", fmt.Sprintf(`%q:%d`, name, id)))
+		}
+		d.deliver(0, log...)
+		d.expect("{id: 0, c: 0, last: null}", "{id: 1, c: 1, last: null}", "{id: 2, c: 2, last: null}")
+	})
+	t.Run("added to no rows, and converted", func(t *testing.T) {
+		h := newHarnessWith(t, Canal(""), onePartitionOnly)
+		binlog := []string{
+			ddl("ALTER", 1, "ALTER TABLE orders ADD v int DEFAULT (rand())"), wrote("INSERT", 2, 1, 7).message,
+			flat("INSERT", 3, "text", `[{"id":"2","v":"a"}]`, "null"), flat("INSERT", 4, "text", `[{"id":"3","v":"b"}]`, "null"),
+		}
+		for _, m := range slices.Concat(binlog, binlog) {
+			h.add("", m)
+		}
+		h.expect(`{id: 1, v: "7"}`, `{id: 2, v: "a"}`, `{id: 3, v: "b"}`)
+	})
 }
 
 // A binary log has the start of a statement, which may have waited for a later one.
@@ -79,12 +214,18 @@ func TestRepeatedStatements(t *testing.T) {
 	for kind, sql := range map[string]string{"RENAME": "RENAME TABLE loaded TO orders", "ALTER": "ALTER TABLE orders DROP PARTITION p1"} {
 		before, statement, after := wrote("INSERT", 1, 1, 7).message, ddl(kind, 2, sql), wrote("INSERT", 100, 2, 8).message
 		t.Run(kind+" after a rebuild", func(t *testing.T) {
-			h := newHarnessWith(t, Canal(""), Options{Partitions: 1, Rebuilding: true})
+			h := newHarnessWith(t, Canal(""), onePartitionOnly)
+			h.add("", before)
+			h.refuses("", statement, "source table")
+			h.rebuild()
 			h.add("", after)
 			h.publish()
-			h.add("", wrote("INSERT", 3, 3, 9).message) // It has run since long before the rebuild.
+			h.add("", wrote("INSERT", 1, 3, 9).message) // It has run since before the rebuild.
+			for _, m := range []string{before, statement, after} {
+				h.add("", strings.NewReplacer(`"id":3,`, `"id":1,`, `"ts":1,`, `"ts":2,`).Replace(m))
+			}
 			h.expect("{id: 2, v: 8}", "{id: 3, v: 9}")
-			h.refuses("", statement, "source table")
+			h.refuses("", ddl(kind, 101, sql), "source table")
 		})
 		t.Run(kind+" after it was skipped", func(t *testing.T) {
 			h := newHarnessWith(t, Canal(""), onePartitionOnly)

@@ -23,15 +23,27 @@ type changeSink struct {
 	keyIDs []int // empty until the table has had a change
 }
 
-func newChangeSink(t *target, schema typed.Type, f change.Format, changes []byte, partitions int) (sink, error) {
+// newFormat returns that of a current-state table with a schema.
+func newFormat(ctx context.Context, t *target, schema typed.Type) change.Format {
+	switch t.table.Spec.Mode {
+	case protocol.TableDebezium:
+		return change.Debezium(newDecoder(ctx, t, schema))
+	case protocol.TableCanal:
+		return change.Canal(t.table.Spec.SourceTable)
+	}
+	return change.LastValue(newDecoder(ctx, t, schema))
+}
+
+func newChangeSink(ctx context.Context, t *target, schema typed.Type, changes []byte, partitions int) (sink, error) {
 	current := change.Table{Schema: schema, LastID: t.metadata.LastColumnID}
 	if changes != nil {
 		if err := json.Unmarshal(changes, &current.State); err != nil {
 			return nil, fmt.Errorf("%w: the table's progress is unreadable: %w", format.ErrUnsupported, err)
 		}
 	}
-	batch, err := change.NewBatch(f, current, change.Options{
+	batch, err := change.NewBatch(newFormat(ctx, t, schema), current, change.Options{
 		Partitions: partitions, Inexact: slices.ContainsFunc(t.table.Accepted, protocol.TablePause.Lossy), Rebuilding: t.stage != nil,
+		Topic: &change.Topic{Rebuild: t.table.Rebuild.Offsets, Format: newFormat(ctx, t, schema), Read: (&rereader{target: t}).read},
 	})
 	return &changeSink{target: t, batch: batch, keyIDs: current.State.Key}, err
 }
@@ -85,11 +97,8 @@ func connectorWarnings(t *target) []string {
 
 // sampledWarnings returns those that a sample of a new table's topic gives reason for.
 func sampledWarnings(ctx context.Context, t *target, s *sample.Sample) []string {
-	switch t.table.Spec.Mode {
-	case protocol.TableDebezium:
-		return change.SampleWarnings(ctx, change.Debezium(newDecoder(ctx, t, typed.Type{})), s.Records, len(s.Bounds))
-	case protocol.TableCanal:
-		return change.SampleWarnings(ctx, change.Canal(t.table.Spec.SourceTable), s.Records, len(s.Bounds))
+	if mode := t.table.Spec.Mode; mode != protocol.TableDebezium && mode != protocol.TableCanal {
+		return nil
 	}
-	return nil
+	return change.SampleWarnings(ctx, newFormat(ctx, t, typed.Type{}), s.Records, len(s.Bounds))
 }

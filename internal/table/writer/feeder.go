@@ -129,11 +129,11 @@ func (f *feeder) feedRecords(ctx context.Context, p, epoch int32, uncompressed [
 func (f *feeder) feedRecord(ctx context.Context, p, epoch int32, r *record.Record) error {
 	f.record = rows.Record{Partition: p, Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: r.Headers}
 	err := f.sink.add(ctx, &f.record)
-	if errors.Is(err, change.ErrAltered) && f.machine.BadRecord(p, r.Offset, epoch, err) == nil {
-		err = f.sink.accept(ctx, &f.record)
+	if !errors.Is(err, change.ErrCannotApply) {
+		return err
 	}
-	if errors.Is(err, change.ErrCannotApply) {
-		return f.machine.BadRecord(p, r.Offset, epoch, err)
+	if err := f.machine.BadRecord(p, r.Offset, epoch, err); err != nil {
+		return err
 	}
-	return err
+	return f.sink.accept(ctx, &f.record)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/table"
 	"ottla/internal/table/format"
 )
@@ -84,6 +85,51 @@ func TestRebuild(t *testing.T) {
 			c.expect("id:v", want...)
 		})
 	}
+}
+
+// The originals are in compressed batches, after a gap, and in a partition that is down for a time.
+func TestRepeatsAfterRebuild(t *testing.T) {
+	inCluster(t, protocol.TableDebezium, 2, func(c *cluster) {
+		c.produce(1, envelope("c", "", time.Now().UnixMilli(), 8, "", "a"), envelope("c", "", time.Now().UnixMilli(), 9, "", "a"))
+		c.start()
+		c.expect("id", "8", "9")
+		c.log.edit(1, func(p *fakePartition) { p.start = 1 })
+		var repeated []record.Record
+		for id := range 100 {
+			key, value, _ := strings.Cut(envelope("c", "", time.Now().UnixMilli(), id, "", "old"), "=")
+			repeated = append(repeated, record.Record{Key: []byte(key), Value: []byte(value)})
+		}
+		send := func(p *fakePartition) {
+			p.write(record.BatchOptions{Compression: record.Compression{Codec: record.Snappy}}, repeated...)
+		}
+		c.log.edit(1, send)
+		c.wait()
+		c.rebuild()
+		at := time.Now().UnixMilli()
+		c.produce(0, envelope("r", "first", at, 1, "", "new"), envelope("r", "last", at, 2, "", "new"))
+		c.wait()
+		c.expect("id:v", "1:new", "2:new")
+
+		c.log.edit(1, func(p *fakePartition) { p.down = true })
+		c.log.edit(0, send) // The keys have moved.
+		c.produce(0, envelope("u", "", time.Now().UnixMilli(), 2, "new", "newer"))
+		c.wait()
+		c.expectRows("id:v", "1:new", "2:new")
+		c.log.edit(1, func(p *fakePartition) { p.down = false })
+		c.expect("id:v", "1:new", "2:newer")
+	})
+}
+
+func TestRebuildPassesCorruptBatch(t *testing.T) {
+	inCluster(t, protocol.TableDebezium, 1, func(c *cluster) {
+		c.differing()
+		c.log.edit(0, func(p *fakePartition) { p.batches[1].data[record.HeaderSize]++ })
+		c.rebuild()
+		at := time.Now().UnixMilli()
+		c.produce(0, envelope("r", "first", at, 1, "", "B"), envelope("r", "last", at, 2, "", "A"))
+		c.wait()
+		c.expect("id:v", "1:B", "2:A")
+	})
 }
 
 // Each request of a rebuild loses its response in turn, and orphans are deleted meanwhile.

@@ -7,7 +7,6 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/schema/typed"
-	"ottla/internal/table/change"
 	"ottla/internal/table/datafile"
 	"ottla/internal/table/format"
 	"ottla/internal/table/rows"
@@ -18,7 +17,7 @@ type sink interface {
 	// add takes a record, and keeps no reference to it. After an error, finish either fails or has
 	// exactly the earlier records. A record that is at fault gives change.ErrCannotApply.
 	add(ctx context.Context, r *rows.Record) error
-	// accept adds a record in spite of its change.ErrAltered.
+	// accept takes a record in spite of its change.ErrCannotApply.
 	accept(ctx context.Context, r *rows.Record) error
 	// compacted reports that a partition may lack records below an offset.
 	compacted(partition int32, end int64)
@@ -39,16 +38,11 @@ func newSink(ctx context.Context, t *target, changes []byte, partitions int) (si
 	if err != nil {
 		return nil, err
 	}
-	decoder := newDecoder(ctx, t, schema)
 	switch t.table.Spec.Mode {
 	case protocol.TableAppend:
-		return newAppendSink(ctx, t, schema, decoder)
-	case protocol.TableLastValue:
-		return newChangeSink(t, schema, change.LastValue(decoder), changes, partitions)
-	case protocol.TableDebezium:
-		return newChangeSink(t, schema, change.Debezium(decoder), changes, partitions)
-	case protocol.TableCanal:
-		return newChangeSink(t, schema, change.Canal(t.table.Spec.SourceTable), changes, partitions)
+		return newAppendSink(ctx, t, schema, newDecoder(ctx, t, schema))
+	case protocol.TableLastValue, protocol.TableDebezium, protocol.TableCanal:
+		return newChangeSink(ctx, t, schema, changes, partitions)
 	}
 	return nil, fmt.Errorf("the mode %q needs a later release of ottla", t.table.Spec.Mode)
 }
