@@ -22,7 +22,8 @@ var historyCount = flag.Int("histories", 100, "of TestTableHistories, for all so
 
 // TestTableHistories draws histories of inserts, updates, deletes, changed keys and migrations on
 // real databases, and kills connectors and nodes. After each migration two readers must find each
-// table equal to the database, or it is paused and they do after its advice was followed.
+// table equal to the database, or it is paused and they do after its advice was followed. No
+// repeated change may pause a table: see [warehouse.repeat].
 func TestTableHistories(t *testing.T) {
 	sources := []struct {
 		name  string
@@ -47,6 +48,7 @@ type warehouse struct {
 	*source
 	site          *site
 	histories     []*history
+	kill          func() // of the running connector
 	ticks         int
 	drawn, paused map[string]int // by migration
 }
@@ -75,18 +77,23 @@ func (w *warehouse) run(t *testing.T) {
 		w.createTopic(t, w.topic(h), partitions)
 		w.site.table(t, "create", w.topic(h), "--name", h.name, "--mode", w.mode, "--interval", "3s")
 	}
-	kill := w.start(t)
-	defer func() { kill() }()
+	w.kill = w.start(t, false)
+	defer func() { w.kill() }()
 	if paused := w.settle(t, w.histories, ""); len(paused) > 0 {
 		t.Fatalf("paused before a migration: %v", paused)
 	}
 	for round := range 3 {
+		repeats := round == 1
+		if repeats {
+			w.awaitFlush(t)
+			w.restart(t, true)
+		}
 		drawn := w.migrate(t)
-		if round != 1 {
+		if !repeats {
 			w.sent(t)
-			kill()
+			w.kill()
 			w.each(t, (*history).change)
-			kill = w.start(t)
+			w.kill = w.start(t, false)
 		}
 		if round != 0 {
 			w.site.killNode(t, int32(round+1), w.topicPrefix+"ticks", func() { w.each(t, (*history).change) })
@@ -99,10 +106,43 @@ func (w *warehouse) run(t *testing.T) {
 			w.paused[drawn[h].name]++
 			t.Logf("%s paused after %s: %s", h.name, drawn[h].name, s.Message)
 		}
-		w.remedy(t, paused, []string{"blocking", "incremental"}[round%2])
+		if repeats {
+			w.repeat(t, paused)
+		} else {
+			w.remedy(t, paused, "blocking", func() {})
+		}
 	}
 	w.readAgain(t)
 	w.report(t)
+}
+
+// restart waits until the new connector has caught up.
+func (w *warehouse) restart(t *testing.T, forgetful bool) {
+	t.Helper()
+	w.kill()
+	w.kill = w.start(t, forgetful)
+	w.sent(t)
+}
+
+// repeat rebuilds the paused tables while the connector is forgetful. That sends the last migration
+// of every table again, before the snapshot and after it.
+func (w *warehouse) repeat(t *testing.T, paused map[*history]listedTable) {
+	t.Helper()
+	w.remedy(t, paused, "incremental", func() { w.restart(t, true) })
+	ends := map[*history]int64{}
+	for _, h := range w.histories {
+		ends[h] = w.ends(t, w.topic(h))
+	}
+	w.restart(t, false)
+	w.awaitFlush(t)
+	for h, s := range w.settle(t, w.histories, "") {
+		t.Fatalf("%s is paused by repeated changes: %s", h.name, s.Message)
+	}
+	for _, h := range w.histories {
+		if w.ends(t, w.topic(h)) == ends[h] {
+			t.Errorf("the connector has repeated no change of %s", h.name)
+		}
+	}
 }
 
 func (w *warehouse) createTopic(t *testing.T, name string, partitions int32) {
@@ -121,10 +161,6 @@ func (w *warehouse) migrate(t *testing.T) map[*history]migration {
 		w.drawn[drawn[h].name]++
 		return h.expand(cmp.Or(drawn[h].prepare, "SELECT 1")) + ";\n" + h.change()
 	})
-	if w.signal == nil { // This Canal keeps no history of schemas, so it must not read again across DDL.
-		w.sent(t)
-		w.awaitCanal(t)
-	}
 	for h, m := range drawn {
 		if m.name != morePartitions {
 			continue
@@ -137,9 +173,11 @@ func (w *warehouse) migrate(t *testing.T) map[*history]migration {
 	return drawn
 }
 
-// awaitCanal waits until Canal has stored its position, which it does once a second.
-func (w *warehouse) awaitCanal(t *testing.T) {
+// awaitFlush waits until the connector has stored a position after all changes so far. Canal does
+// that once a second, and Debezium with each transaction.
+func (w *warehouse) awaitFlush(t *testing.T) {
 	t.Helper()
+	w.sent(t)
 	for began := time.Now(); time.Since(began) < 3*time.Second; {
 		w.sent(t)
 	}
@@ -246,8 +284,9 @@ func (w *warehouse) difference(t *testing.T, h *history, table string) string {
 
 var printedCommand = regexp.MustCompile("`ottla table (rebuild [^`]*)`")
 
-// remedy does what the advice of each paused table says for an equal one.
-func (w *warehouse) remedy(t *testing.T, paused map[*history]listedTable, snapshot string) {
+// remedy does what the advice of each paused table says for an equal one. It calls begun between
+// the command and the snapshot.
+func (w *warehouse) remedy(t *testing.T, paused map[*history]listedTable, snapshot string, begun func()) {
 	t.Helper()
 	if len(paused) == 0 {
 		return
@@ -259,6 +298,9 @@ func (w *warehouse) remedy(t *testing.T, paused map[*history]listedTable, snapsh
 	ends := map[*history]int64{}
 	for h := range paused {
 		follow(h, 0)
+	}
+	begun()
+	for h := range paused {
 		names, ends[h] = append(names, h.name), w.ends(t, w.topic(h))+int64(strings.Count(w.sql(t, "SELECT id FROM "+h.name), "\n"))
 	}
 	if w.signal != nil {

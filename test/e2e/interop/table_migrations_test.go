@@ -46,7 +46,8 @@ func (h *history) create() string {
 		{name: "size", values: []string{"3", "12"}},
 		{name: "due", values: []string{"'2024-02-29'", "'1969-12-31'"}},
 	}
-	const table = "CREATE TABLE $T (id INT PRIMARY KEY, n INT, name VARCHAR(20), qty INT, price NUMERIC(10,2), seen %s, state %s, note TEXT, size INT, due DATE);"
+	// With the key in the column's definition, Canal's history of schemas loses it at a MODIFY.
+	const table = "CREATE TABLE $T (id INT, n INT, name VARCHAR(20), qty INT, price NUMERIC(10,2), seen %s, state %s, note TEXT, size INT, due DATE, PRIMARY KEY (id));"
 	if !h.postgres {
 		return h.expand(fmt.Sprintf(table, "DATETIME(6)", "ENUM('new','sent')")) + h.load()
 	}

@@ -18,14 +18,15 @@ import (
 	"ottla/test/testenv"
 )
 
-// A source is a database with a connector, set up as docs/howto/pipelines.md says. The connector
-// writes at least once.
+// A source is a database with a connector, set up as docs/howto/pipelines.md says.
 type source struct {
 	mode        string // of its tables
 	postgres    bool
 	topicPrefix string
 	sql         func(t *testing.T, statements string) string
-	start       func(t *testing.T) (kill func())
+	// start starts the connector. A forgetful one departs from the guide: it stores no position, so
+	// the next one repeats all that it has sent.
+	start func(t *testing.T, forgetful bool) (kill func())
 	// signal has Debezium take a "blocking" or an "incremental" snapshot of tables; nil for Canal.
 	signal func(t *testing.T, kind string, tables []string)
 }
@@ -65,8 +66,13 @@ func (src *source) withDebezium(t *testing.T, s *site, schema string, config map
 		"topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "3",
 	})
 	src.mode, src.topicPrefix = "debezium", "db."+schema+"."
-	src.start = func(t *testing.T) func() {
-		w := s.startWorker(t, p, "offset.flush.interval.ms=5000") // so that a kill repeats changes
+	src.start = func(t *testing.T, forgetful bool) func() {
+		setting, support := "exactly.once.source.support=enabled", "required"
+		if forgetful {
+			setting, support = "offset.flush.interval.ms=3600000", "requested"
+		}
+		w := s.startWorker(t, p, setting)
+		config["exactly.once.support"] = support
 		w.succeeds(t, "PUT", "/connectors/shop/config", config, new(any))
 		w.running(t, "shop", 1)
 		return w.kill
@@ -94,14 +100,26 @@ func startCanalOnMariaDB(t *testing.T, s *site) *source {
 	db, position := startShop(t), t.TempDir()
 	p := &pipeline{flags: []string{"-Dlogback.configurationFile=pipelines/canal/logback.xml"}}
 	p.jars, p.classes = programs(t, "canal")
-	return &source{mode: "canal", topicPrefix: "shop_", sql: db.script, start: func(t *testing.T) func() {
+	return &source{mode: "canal", topicPrefix: "shop_", sql: db.script, start: func(t *testing.T, forgetful bool) func() {
+		file := filepath.Join(position, "orders", "meta.dat")
+		stored, err := os.ReadFile(file)
+		if err != nil && forgetful {
+			t.Fatal(err)
+		}
 		server := p.java(t, "CanalServer", s.bootstrap(), "-", fmt.Sprint(db.port), position)
 		t.Cleanup(func() {
 			if t.Failed() {
 				t.Logf("Canal:\n%s", tail(server.errs.String()))
 			}
 		})
-		return func() { dies(server) }
+		return func() {
+			if dies(server); !forgetful {
+				return
+			}
+			if err := os.WriteFile(file, stored, 0o644); err != nil {
+				t.Error(err)
+			}
+		}
 	}}
 }
 
