@@ -85,10 +85,11 @@ func (e *event) renameColumns(renames []rename) {
 }
 
 // undoRename forgets a later rename of a column that a statement adds. Canal then repeats both, and
-// all of the column's values.
+// all of the column's values. Within the rename's second, the statement is the earlier of the two
+// only if one of that second has added the column.
 func (e *event) undoRename(name string) {
 	for at, c := range e.State.Columns {
-		if slices.Contains(c.formerNames(), name) && e.ms < c.Renamed.Ms {
+		if slices.Contains(c.formerNames(), name) && (e.ms < c.Renamed.Ms || c.Added && e.ms <= c.SinceMs) {
 			c.Former, c.Earlier, c.Renamed = "", "", Moment{}
 			e.setColumn(at, c)
 		}
@@ -109,7 +110,7 @@ func (e *event) addColumn(a addition) {
 	if e.options.Partitions > 1 {
 		since = later(e.at, e.State.Newest)
 	}
-	next := Column{Name: name, SinceMs: since.Ms, Filled: a.filled, Default: constantOf(a.value), Unseen: true}
+	next := Column{Name: name, SinceMs: since.Ms, Filled: a.filled, Default: constantOf(a.value), Added: true, Unseen: true}
 	switch {
 	case a.conditional && old.live():
 		return

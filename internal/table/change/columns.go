@@ -37,6 +37,8 @@ type Column struct {
 	FormPosition int64 `json:"tp,omitempty"`
 	// Converted says that a user has accepted a change of the Form.
 	Converted bool `json:"c,omitempty"`
+	// Added says that a statement has added the column.
+	Added bool `json:"a,omitempty"`
 	// Unseen says that only a statement has shown the column, so its Form is not known.
 	Unseen bool `json:"u,omitempty"`
 	// Ordinal is the column's place in the newest rows, from 1.
@@ -273,7 +275,7 @@ func (e *event) withNewColumn(at int, c *conformation, i int, hadRows bool) {
 	if at < 0 {
 		at = len(e.State.Columns)
 	} else { // A statement has announced it.
-		next.Filled, next.Partial = e.State.Columns[at].Filled, e.State.Columns[at].Partial
+		next.Filled, next.Partial, next.Added = e.State.Columns[at].Filled, e.State.Columns[at].Partial, e.State.Columns[at].Added
 	}
 	// A column that is NOT NULL has got a zero from MySQL itself, or from a default that was
 	// dropped at once. A function hardly gives that, so one old row shows it.

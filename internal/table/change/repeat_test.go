@@ -192,6 +192,27 @@ func TestRepeatedMigrationsOfOneColumn(t *testing.T) {
 	})
 }
 
+// A column takes another's place within the second in which it was added.
+func TestRepeatedReplacement(t *testing.T) {
+	row := func(kind string, second int, types, data, old string) string {
+		return strings.Replace(flat(kind, second, "int", data, old), `"v":"int"`, types, 1)
+	}
+	binlog := []string{
+		wrote("INSERT", 1, 1, 3).message,
+		ddl("ALTER", 5, "ALTER TABLE orders ADD w int"),
+		row("UPDATE", 5, `"v":"int","w":"int"`, `[{"id":"1","v":"3","w":"30"}]`, `[{"w":null}]`),
+		ddl("ALTER", 5, "ALTER TABLE orders DROP v, CHANGE w v int"),
+		wrote("INSERT", 5, 2, 40).message,
+	}
+	for restart := range binlog {
+		h := newHarnessWith(t, Canal(""), onePartitionOnly)
+		for _, m := range slices.Concat(binlog, binlog[restart:], binlog[restart:]) {
+			h.add("", m)
+		}
+		h.expect("{id: 1, v: 30}", "{id: 2, v: 40}")
+	}
+}
+
 // A binary log has the start of a statement, which may have waited for a later one.
 func TestBinaryLogSupersedesByPosition(t *testing.T) {
 	d := newDatabase(t, Options{Partitions: 1, Rebuilding: true}, field("v", intType))
