@@ -3,7 +3,6 @@ package mirror_test
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/protocol"
@@ -49,8 +48,8 @@ func TestSourceLacksLastBatch(t *testing.T) {
 	}
 }
 
-// TestSourceLacksLastEpoch: the source counts the copy's last offsets among those of an earlier leader
-// epoch. Its batches show whether it has only forgotten the later one.
+// TestSourceLacksLastEpoch: the source counts the copy's last offsets among those of an earlier
+// leader epoch. Its batches show whether it has only forgotten the later one.
 func TestSourceLacksLastEpoch(t *testing.T) {
 	for name, replaced := range map[string]bool{"forgotten": false, "replaced": true} {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +73,6 @@ func TestSourceLacksLastEpoch(t *testing.T) {
 				b.mirror(a, "t")
 				b.awaitCopy(a, "t")
 				must(t, b.mirrors.Pause(t.Context(), "m"))
-				time.Sleep(time.Second) // for the last fetch
 				a.write("t", 0, "d")
 				lacks.Store(true)
 				must(t, b.mirrors.Resume(t.Context(), "m", nil))

@@ -178,8 +178,8 @@ func corrupt(r *run, s step) {
 	})
 }
 
-// isLastEpoch reports whether a byte of a file, whose content is data, belongs to the leader epoch of
-// its log's last batch.
+// isLastEpoch reports whether a byte of a file, whose content is data, belongs to the leader epoch
+// of its log's last batch.
 func isLastEpoch(disk *vfs.Mem, name string, data []byte, at int) bool {
 	const epochFrom, epochTo = 12, 16
 	isLater := func(f file) bool { return strings.HasSuffix(f.path, ".log") && f.size > 0 && f.path > name }
