@@ -135,6 +135,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 	}
 	dir, _ := state.Directory(c.o.View.NodeID)
 	key := c.lanes.keyFor(route{address: sp.address, dir: dir, byID: !t.id.IsZero()}, p)
+	withoutEpoch := false
 	if old != nil && old.lane.connection == c {
 		ended := old.ended.Load()
 		switch {
@@ -142,7 +143,10 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 			return nil
 		case ended != nil && ended.needsSurvey && !seen.at.After(ended.at):
 			return nil
-		case ended != nil && ended.outOfRange && sp.start <= ended.offset:
+		case ended == nil || !ended.outOfRange || ended.offset < sp.start:
+		case ended.offset <= sp.end && !ended.again:
+			withoutEpoch = true
+		default:
 			p.halt(protocol.SourceTruncated, "The source's log ends at offset %d, and does not continue this one at offset %d: it was truncated or recreated. %s",
 				sp.end, ended.offset, recopyRemedy)
 		}
@@ -159,7 +163,7 @@ func (c *connection) copy(p *partition, leader replica.MirrorLeader, sourceEpoch
 		p.halt(protocol.SourceDeleted, "The source has deleted offsets %d to %d before they were copied. "+skipRemedy, tail.End, sp.start-1, c.mirror.Name)
 		return nil
 	}
-	next := &copier{p: p, leader: leader, key: topicpartition.ByID{TopicID: cmp.Or(t.id, p.key.TopicID), Partition: p.key.Partition}, sourceEpoch: sp.epoch, sourceStart: sp.start}
+	next := &copier{p: p, leader: leader, key: topicpartition.ByID{TopicID: cmp.Or(t.id, p.key.TopicID), Partition: p.key.Partition}, sourceEpoch: sp.epoch, sourceStart: sp.start, withoutEpoch: withoutEpoch}
 	if next.lane, err = c.lanes.get(key); err != nil {
 		return err
 	}

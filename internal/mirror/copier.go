@@ -37,6 +37,10 @@ type copier struct {
 	// lackedIn is the lane's generation in which the source has just lacked that batch; 0 for none.
 	lackedIn int64
 	missing  *missingEpochs // while their batches are being compared
+	// withoutEpoch says that the source has refused an offset which it has, so that only the
+	// batches are compared. It may have undeleted the offset since, or know no epoch as late as the
+	// log's.
+	withoutEpoch bool
 }
 
 // An ending says why a copier has ended by itself.
@@ -45,6 +49,7 @@ type ending struct {
 	needsSurvey bool // the next copier must not begin on what was known before
 	outOfRange  bool // the source does not have offset
 	offset      int64
+	again       bool // see copier.withoutEpoch
 }
 
 // isCopying reports whether the log is known to continue the source's, and is being fetched.
@@ -83,7 +88,7 @@ func (c *copier) positionLocked() (fetcher.Position, bool) {
 		return fetcher.Position{}, false
 	}
 	at := fetcher.Position{Offset: tail.End, LeaderEpoch: c.sourceEpoch, LastEpoch: tail.Epoch, LogStart: -1}
-	if tail.End <= c.sourceStart || c.sourceEpoch < 0 { // the source has nothing to compare that with
+	if tail.End <= c.sourceStart || c.sourceEpoch < 0 || c.withoutEpoch { // the source has nothing to compare that with
 		at.Offset, at.LastEpoch = max(tail.End, c.sourceStart), -1
 	}
 	if m := c.missing; m != nil && m.generation == c.lane.generation.Load() {
@@ -119,7 +124,7 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	case c.p.copier.Load() != c:
 		return fetcher.Next{Stop: true}
 	case errors.Is(err, kerr.OffsetOutOfRange):
-		return c.end(ending{needsSurvey: true, outOfRange: true, offset: told.Offset})
+		return c.end(ending{needsSurvey: true, outOfRange: true, offset: told.Offset, again: c.withoutEpoch})
 	case err != nil:
 		c.compared.Store(0)
 		c.lane.connection.watcher.lookSoon()
@@ -226,7 +231,7 @@ func (c *copier) append(at fetcher.Position, batches []byte, sourceEnd int64) fe
 		end = run.End
 		c.lane.appended(c, end, len(run.Bytes))
 	}
-	c.overlap = nil
+	c.overlap, c.withoutEpoch = nil, false
 	c.compared.Store(c.lane.generation.Load())
 	if c.p.progress(end, sourceEnd, run.timestamp); c.p.state.Load().Mirrored.Diverged {
 		c.lane.connection.link.wake() // which tells the controller

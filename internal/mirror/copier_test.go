@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -87,6 +89,36 @@ func TestSourceLacksLastEpoch(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSourceUndeletes: the source refuses an offset, and has it again when the mirror lists its
+// offsets.
+func TestSourceUndeletes(t *testing.T) {
+	var refusals atomic.Int32
+	withEditedSource(t, editFetches(func(f fetched) {
+		if len(f.RecordBatches) > 0 && refusals.Load() > 0 {
+			// The later errors keep the mirror from finding the logs equal again.
+			f.RecordBatches, f.ErrorCode = nil, kerr.KafkaStorageError.Code
+			if refusals.Add(1) == 2 {
+				f.ErrorCode = kerr.OffsetOutOfRange.Code
+			}
+		}
+	}), func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a")
+		b.mirror(a, "t")
+		b.awaitCopy(a, "t")
+		refusals.Store(1)
+		a.write("t", 0, "b")
+		m := b.await("the next fetch", func(mirrors.Mirror) bool { return refusals.Load() > 3 })
+		if p := m.Partitions[0]; p.Problem == protocol.SourceTruncated {
+			t.Errorf("the mirror blames its source: %s", p.Message)
+		}
+		refusals.Store(0)
+		b.awaitCopy(a, "t")
+		b.expect("t", 0, "0:a 1:b")
+	})
 }
 
 // TestDivergenceEnds: the source has sent another batch for a while. Once the logs were found
