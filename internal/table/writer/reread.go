@@ -73,7 +73,7 @@ func (r *rereader) visitFetched(ctx context.Context, fetched table.Fetched, at *
 	return nil
 }
 
-// visitBatch leaves out the records that are too large for a table.
+// visitBatch reports a record that is too large as gone, since a turn may take its repeat.
 func (r *rereader) visitBatch(ctx context.Context, batch []byte, at table.Position, to int64, visit func(*rows.Record) error) error {
 	limit := int(r.budget.slotBytes / 4)
 	for at.Offset < to {
@@ -83,16 +83,19 @@ func (r *rereader) visitBatch(ctx context.Context, batch []byte, at table.Positi
 		}
 		r.decompressed = part
 		err = record.IterateWithin(part, at.Offset, 2*limit, func(rec record.Record, tooLarge bool) error {
-			if r.pacer.yield(ctx); tooLarge || rec.Offset >= to {
+			if r.pacer.yield(ctx); rec.Offset >= to {
 				return ctx.Err()
+			}
+			if tooLarge {
+				return visit(nil)
 			}
 			return visit(&rows.Record{Partition: at.Partition, Offset: rec.Offset, Timestamp: rec.Timestamp, Key: rec.Key, Value: rec.Value, Headers: rec.Headers})
 		})
+		if at.Offset = next; err == nil && len(part) == record.HeaderSize && next < to {
+			at.Offset, err = next+1, visit(nil)
+		}
 		if err != nil {
 			return err
-		}
-		if at.Offset = next; len(part) == record.HeaderSize {
-			at.Offset++
 		}
 	}
 	return nil
