@@ -163,6 +163,8 @@ func (b *Batch) Add(ctx context.Context, r *rows.Record) error {
 	switch err := b.add(ctx, r, false); {
 	case !isLasting(err):
 		return err
+	case b.event.ifStored: // It does not fit the rebuilt table, so it is from before.
+		return nil
 	case b.repeatsSkipped(ctx, r):
 		return b.accept(ctx, r)
 	default:
@@ -203,16 +205,18 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	decodeErr := b.format.decode(ctx, r, e)
 	superseded, err := b.superseded(ctx, r, e, previous)
 	if superseded { // Then it does not matter whether it could be applied.
-		previous.SupersededTo = r.Offset + 1
-		b.marks[r.Partition] = previous
+		b.marks[r.Partition], b.table.State.Superseded.Dropped = previous.noteDelete(r, e, true), true
 		return nil
 	}
-	if err := cmp.Or(err, decodeErr); err != nil {
+	if err := cmp.Or(err, decodeErr, e.checkTruncation()); err != nil {
 		return err
 	}
-	mark := b.mark(e)
+	mark := b.mark(e).noteDelete(r, e, false)
 	if e.awaitsSnapshot() {
 		accepted, e.trust = true, distrusted
+	}
+	if e.ifStored {
+		e.trust = distrusted
 	}
 	settled := e.layout == b.settled && e.at.after(e.State.Altered)
 	if !settled && len(e.changes) > 0 && e.layout.columns != nil {
@@ -234,7 +238,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 		b.settled = e.layout
 	}
 	b.adopt(e, p)
-	if mark != (Mark{}) {
+	if mark != previous {
 		b.marks[r.Partition] = mark
 	}
 	if b.collect(e, p); e.excused {

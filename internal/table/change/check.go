@@ -27,8 +27,10 @@ type Mark struct {
 	// No change is compared up to QuietMs in the source, or below QuietOffset.
 	QuietMs     int64 `json:"q,omitempty"`
 	QuietOffset int64 `json:"o,omitempty"`
-	// SupersededTo is the offset after the last change that a rebuild had superseded.
-	SupersededTo int64 `json:"x,omitempty"`
+	// Deleted is the hash of the key of the last delete in a rebuilt table, for its tombstone.
+	// Dropped says that the rebuild had superseded that delete.
+	Deleted uint64 `json:"d,omitempty"`
+	Dropped bool   `json:"dropped,omitempty"`
 }
 
 // snapshotSlackMs allows for a log with whole seconds, and for clocks that differ a little.

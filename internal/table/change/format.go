@@ -97,6 +97,7 @@ type event struct {
 	changes   []change
 
 	trust       trust
+	ifStored    bool  // It may be repeated, and applies only to rows that the table has.
 	altered     error // wraps ErrAltered
 	migrates    bool  // Schema has lost or renamed a column, or there are steps
 	steps       []step

@@ -131,6 +131,7 @@ type keyHistory struct {
 	// mismatch is that of a later change. unordered says that last is only one of two candidates.
 	mismatch  error
 	unordered bool
+	ifStored  bool // as for each of its events
 }
 
 func (h *keyHistory) saw(partition int32) bool {
@@ -198,8 +199,10 @@ func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool 
 	h, _ := set.Tag(c.row).(*keyHistory)
 	switch {
 	case h == nil:
-		h = &keyHistory{expected: e.expectation(c, p).clone()}
+		h = &keyHistory{expected: e.expectation(c, p).clone(), ifStored: true}
 		set.SetTag(c.row, h, keyBytes+len(h.expected.packed))
+	case e.ifStored && h.deleted:
+		return false
 	case h.last.Partition != at.Partition:
 		if !l.crosses(h, at, c, set.Row(c.row, &l.arena), p) {
 			return false
@@ -207,7 +210,7 @@ func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool 
 	case h.mismatch == nil && e.trust != distrusted:
 		h.mismatch = e.expectation(c, p).check(p.schema, set.Row(c.row, &l.arena), h.last, &l.arena)
 	}
-	h.unordered = h.unordered && at.Ms <= h.last.Ms
+	h.unordered, h.ifStored = h.unordered && at.Ms <= h.last.Ms, h.ifStored && e.ifStored
 	h.last, h.deleted, h.partial = at, c.op == opDelete, len(c.keep) > 0
 	return true
 }
@@ -289,6 +292,9 @@ func (v *verdict) clearing(r merge.Rewrite, schema typed.Type) merge.Rewrite {
 // admit is [merge.Set.Admit].
 func (v *verdict) admit(key string, tag any, stored, pending typed.Value) bool {
 	h := tag.(*keyHistory)
+	if h.ifStored && !stored.Valid {
+		return false
+	}
 	if h.unordered {
 		v.fail(errUnordered)
 	}

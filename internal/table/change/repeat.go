@@ -3,6 +3,7 @@ package change
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"ottla/internal/table/rows"
@@ -31,6 +32,8 @@ type Superseded struct {
 	Moment
 	// Surveyed says that the fields above were set.
 	Surveyed bool `json:"surveyed,omitempty"`
+	// Dropped says that a change was superseded.
+	Dropped bool `json:"dropped,omitempty"`
 	// Resending says that the rebuild has read a row which may be of a snapshot.
 	Resending bool `json:"resending,omitempty"`
 }
@@ -74,8 +77,8 @@ func (b *Batch) superseded(ctx context.Context, r *rows.Record, e *event, m Mark
 		s.Offsets = nil
 	}
 	switch {
-	case e.origin == fromNowhere: // A tombstone follows its delete.
-		return e.layout != nil && e.layout.keyOnly && m.SupersededTo != 0 && m.SupersededTo == e.offset, nil
+	case e.origin == fromNowhere:
+		return s.hasEvidence() && e.layout != nil && e.layout.keyOnly && s.dropsTombstone(r, m), nil
 	case e.origin == fromSnapshot:
 		return false, nil
 	case 0 < e.at.Position && e.at.Position <= s.Position && e.at.Ms <= s.Ms && e.source == s.Source:
@@ -92,15 +95,61 @@ func (b *Batch) superseded(ctx context.Context, r *rows.Record, e *event, m Mark
 	if !found && e.origin == fromSeconds && len(e.changes) > 0 {
 		s.MingledMs = min(cmp.Or(s.MingledMs, e.at.Ms), e.at.Ms)
 	}
-	return found && !s.mayRemoveAgain(e), err
+	if !found || s.MingledMs == 0 || e.at.Ms < s.MingledMs {
+		return found, err
+	}
+	// Canal has no positions, so it sends the same for a change that is made twice in a second. The
+	// rebuild's updates restore a row that is missing, but remove none, and may have come already.
+	// If this is a repeat, so will be the changes that have given the table its rows.
+	removes := e.truncates || slices.ContainsFunc(e.changes, func(c change) bool { return c.op == opDelete || c.op == opMove })
+	e.ifStored = !removes && len(e.changes) > 0 && e.changes[0].op == opUpsert && e.hasLiveColumns()
+	return !removes && !e.ifStored, err
 }
 
-// mayRemoveAgain reports whether an event may be new although the topic has its like, and must be
-// applied in that case. Canal has no positions, so it sends the same for a change that is made
-// twice in a second. The updates of a rebuild restore any row that exists, but remove none.
-func (s *Superseded) mayRemoveAgain(e *event) bool {
-	removes := func(c change) bool { return c.op == opDelete || c.op == opMove }
-	return s.MingledMs != 0 && e.at.Ms >= s.MingledMs && (e.truncates || slices.ContainsFunc(e.changes, removes))
+// checkTruncation refuses one that may be repeated, if the repeats that would undo it may have been
+// dropped in another partition.
+func (e *event) checkTruncation() error {
+	s := e.State.Superseded
+	if e.truncates && e.options.Partitions > 1 && s.Dropped && s.Offsets == nil && e.at.Ms <= s.LatestMs {
+		return errors.New("a truncation may be a repeat from before the last rebuild, and the topic no longer shows that")
+	}
+	return nil
+}
+
+func (s *Superseded) hasEvidence() bool { return s.Offsets != nil || s.Position > 0 }
+
+// dropsTombstone reports whether a tombstone follows a superseded delete. Transaction markers and
+// other producers' records can be between the two. One without its delete may be new, or the first
+// record that a mirror repeats. Then the repeats after it must undo it, so none is dropped.
+func (s *Superseded) dropsTombstone(r *rows.Record, m Mark) bool {
+	if m.Deleted == hashKey(string(r.Key)) {
+		return m.Dropped
+	}
+	if m != (Mark{}) { // Otherwise the rebuild has begun between the two.
+		s.Offsets, s.Position = nil, 0
+	}
+	return false
+}
+
+// noteDelete returns the Mark after the event of a record.
+func (m Mark) noteDelete(r *rows.Record, e *event, dropped bool) Mark {
+	switch {
+	case e.origin != fromLog && e.origin != fromSnapshot || !e.State.Superseded.hasEvidence():
+	case len(e.changes) > 0 && e.changes[0].op == opDelete:
+		m.Deleted, m.Dropped = hashKey(string(r.Key)), dropped
+	case m.Deleted != 0 && m.Deleted == hashKey(string(r.Key)):
+		m.Deleted, m.Dropped = 0, false
+	}
+	return m
+}
+
+// hasLiveColumns reports whether the event's rows have exactly the source's columns of today.
+func (e *event) hasLiveColumns() bool {
+	live := slices.DeleteFunc(slices.Clone(e.State.Columns), func(c Column) bool { return !c.live() })
+	return len(live) == len(e.layout.columns) && !slices.ContainsFunc(e.layout.columns, func(c Column) bool {
+		i := indexOf(live, c.Name)
+		return i < 0 || live[i].Form != c.Form
+	})
 }
 
 // awaitsSnapshot reports whether a snapshot is yet to send all rows again, after the event. What a

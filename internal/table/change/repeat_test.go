@@ -335,3 +335,79 @@ func TestMigrationDuringRebuildPauses(t *testing.T) {
 		d.refuses(m.key, m.value, `"made"`)
 	}
 }
+
+// A tombstone has no place in the database's log, so it shares the fate of its key's delete.
+func TestTombstonesAfterRebuild(t *testing.T) {
+	rebuilt := func(t *testing.T) (d *database, deletion, insertion message) {
+		d = newDatabase(t, onePartitionOnly, field("v", intType))
+		deletion = d.send("d", 1, `"v":1`, "")
+		d.add(idKey(1), "")
+		insertion = d.send("c", 1, "", `"v":2`)
+		d.rebuild()
+		d.send("r/incremental", 1, "", `"v":2`)
+		d.send("r/incremental", 2, "", `"v":2`)
+		d.publish()
+		return d, deletion, insertion
+	}
+	t.Run("after a transaction marker", func(t *testing.T) {
+		d, deletion, insertion := rebuilt(t)
+		d.deliver(0, deletion)
+		d.commit()
+		d.offset++
+		d.deliver(0, message{key: idKey(1)}, insertion)
+		d.expect("{id: 1, v: 2}", "{id: 2, v: 2}")
+	})
+	t.Run("a new one after a repeat", func(t *testing.T) {
+		for id := 1; id <= 2; id++ {
+			d, deletion, insertion := rebuilt(t)
+			d.deliver(0, deletion, message{key: idKey(1)}, insertion, message{key: idKey(id)})
+			d.expect(fmt.Sprintf("{id: %d, v: 2}", 3-id))
+		}
+	})
+	t.Run("a mirror repeats from there", func(t *testing.T) {
+		d, _, insertion := rebuilt(t)
+		d.deliver(0, message{key: idKey(1)}, insertion)
+		d.expect("{id: 1, v: 2}", "{id: 2, v: 2}")
+	})
+}
+
+// A value goes back and forth in the second in which the rebuild begins. Row 2 is not sent again.
+func TestCanalUpdatesAgain(t *testing.T) {
+	update := func(id, from, to int) string {
+		return flat("UPDATE", 1, "int", fmt.Sprintf(`[{"id":"%d","v":"%d"}]`, id, to), fmt.Sprintf(`[{"v":"%d"}]`, from))
+	}
+	for _, commits := range []bool{false, true} {
+		h := newHarnessWith(t, Canal(""), onePartitionOnly)
+		binlog := []string{update(2, 0, 1), update(1, 0, 1), update(1, 1, 0), update(1, 0, 1)}
+		for i, m := range slices.Concat(binlog, binlog) {
+			if i == 2 {
+				h.rebuild()
+			}
+			if h.add("", m); commits {
+				h.commit()
+			}
+		}
+		h.expect("{id: 1, v: 1}")
+	}
+}
+
+// The table has dropped the repeat that would restore the row.
+func TestTruncationWhoseOriginalIsGone(t *testing.T) {
+	d := newDatabase(t, Options{Partitions: 2}, "")
+	record := func(op string, id int) message {
+		d.ms += 20_000
+		m := d.message(op, id, "", "")
+		m.value = strings.ReplaceAll(m.value, `"lsn"`, `"scn"`)
+		return m
+	}
+	truncation, insertion := record("t", 0), record("c", 1)
+	d.deliver(0, truncation)
+	d.deliver(1, insertion)
+	d.rebuild()
+	d.deliver(1, record("r/incremental", 1))
+	d.publish()
+	d.deleted, insertion.ms = 2, d.ms+2
+	d.deliver(1, insertion)
+	d.sentMs = d.ms + 1
+	d.refuses("", truncation.value, "may be a repeat")
+}
