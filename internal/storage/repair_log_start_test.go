@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -98,5 +99,26 @@ func TestRepairAcrossLogStart(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A trim deletes a segment during its repair. The transaction that is open after it stays open.
+func TestTrimDuringRepair(t *testing.T) {
+	l := newTxnLog(t, "pppp|t|p")
+	l.ok(l.d.Close(t.Context(), 1, true))
+	path := l.segments.files(0).Path(segment.LogSuffix)
+	b, err := vfs.ReadFile(l.mem, path)
+	l.ok(err)
+	l.ok(vfs.WriteFileAtomic(l.mem, path, b[:len(l.batches[0])]))
+	l.d = loaded(t, dirOptions(l.mem))
+	l.Log = l.d.Logs()[0]
+	l.wantMissing("at the start", 1, 2, 3)
+
+	err = l.RepairSegment(l.Integrity().Ranges[0], l.End().Offset, func(from, _ int64) ([]byte, error) {
+		_, err := l.DeleteRecordsBefore(5)
+		return l.batches[from], err
+	})
+	if !errors.Is(err, errChanged) || l.Integrity().HasUnresolved() {
+		t.Errorf("the repair returns %v, and leaves the ranges %+v", err, l.Integrity().All())
 	}
 }

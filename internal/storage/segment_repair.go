@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -321,6 +322,7 @@ func (p *segmentRepair) indexTxns(a *segment.Active) error {
 		}
 	}
 	gaps = append(gaps, l.gapsIn(p.next, p.next+1)...)
+	slices.SortFunc(gaps, func(a, b integrity.Range) int { return cmp.Compare(a.From, b.From) }) // the log start may have moved
 	if err := state.replayAround([]*segment.Segment{a.Segment}, gaps, a.Base, p.next); err != nil || len(gaps) == 0 {
 		return err
 	}
@@ -328,6 +330,9 @@ func (p *segmentRepair) indexTxns(a *segment.Active) error {
 		return err
 	}
 	defer l.unlockBoth()
+	if !slices.Contains(*l.segments.Load(), p.old) { // the replay may have begun with a later segment's state
+		return errChanged
+	}
 	l.integrity.update(state.addUnresolvedTo)
 	l.integrity.logUnresolved()
 	return l.integrity.save(integrity.ProducersPart)
