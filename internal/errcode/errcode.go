@@ -119,6 +119,7 @@ var sentinels = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition},
 	{storage.ErrProducersLoading, kerr.NotLeaderForPartition},
 	{storage.ErrRemote, kerr.OffsetMovedToTieredStorage},
+	{tiered.ErrNotCached, kerr.KafkaStorageError},
 	{state.ErrFenced, kerr.NotLeaderForPartition},
 	{context.DeadlineExceeded, kerr.RequestTimedOut},
 	{context.Canceled, kerr.RequestTimedOut},

@@ -78,6 +78,7 @@ var errorCodes = []struct {
 	{"tiered.StoreError", &tiered.StoreError{Err: context.DeadlineExceeded}, kerr.KafkaStorageError},
 	{"tiered.LedgerError", &tiered.LedgerError{Err: kerr.UnknownTopicOrPartition}, kerr.RequestTimedOut},
 	{"tiered.MissingError", &tiered.MissingError{}, kerr.KafkaStorageError},
+	{"tiered.ErrNotCached", tiered.ErrNotCached, kerr.KafkaStorageError},
 
 	{"a read that failed", &fs.PathError{Op: "read", Path: "x.log", Err: syscall.EIO}, kerr.KafkaStorageError},
 	{"a broken connection", &transport.ConnectionError{Err: net.ErrClosed}, kerr.NotController},
