@@ -66,6 +66,7 @@ func Run(ctx context.Context, world IO) int {
 	world.In = &stdin{ctx: ctx, in: world.In}
 	a := newApp(world)
 	root := a.root()
+	a.addVersionFlag(root)
 	root.SetArgs(world.Args)
 	err := root.ExecuteContext(ctx)
 	if flushed := a.out.Flush(); err == nil && flushed != nil && !errno.Is(flushed, syscall.EPIPE) {
@@ -103,6 +104,8 @@ type app struct {
 	verbose       bool
 	quiet         bool
 	noColor       bool
+
+	printVersion bool // --version of the root command
 
 	// flags of all leaves
 	format string
@@ -156,14 +159,11 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpCommand(a.help())
 	groupByTask(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
-	// Cobra's own flag needs a template for our text, and text/template calls methods by name. The
-	// linker would then keep every exported method of every library.
-	version := root.Flags().Bool("version", false, "version for ottla")
 	root.SetIn(a.In)
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	root.RunE = func(cmd *cobra.Command, args []string) error {
-		if *version {
+		if a.printVersion {
 			_, err := fmt.Fprintln(a.out, versionInfo())
 			return err
 		}

@@ -55,3 +55,14 @@ func (v VersionInfo) String() string {
 	}
 	return fmt.Sprintf("ottla %s · %s · Kafka %s protocol · %s · %s", v.Version, v.Platform, v.Kafka, v.Go, source)
 }
+
+// addVersionFlag gives the root command the flag --version, unless the arguments name a subcommand
+// with its own, whose value may stand before that name.
+//
+// Cobra's flag needs a template for our text, and text/template calls methods by name. The linker
+// would then keep every exported method of every library.
+func (a *app) addVersionFlag(root *cobra.Command) {
+	if cmd, _, err := root.Find(a.Args); err != nil || cmd.Flags().Lookup("version") == nil {
+		root.Flags().BoolVar(&a.printVersion, "version", false, "version for ottla")
+	}
+}
