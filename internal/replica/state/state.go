@@ -357,6 +357,10 @@ func (p *Partition) Fetched(f Fetch, leo int64, env *Env) (moved bool, change *P
 	if r == nil {
 		return false, nil, ErrNotReplica
 	}
+	// A follower that has restarted may have a backlog, for which the high watermark must not wait.
+	if f.BrokerEpoch != r.BrokerEpoch && !p.inMaximalISR(r.ID) {
+		r.LastCaughtUp, r.markedAt = 0, 0
+	}
 	switch {
 	case f.Offset >= leo:
 		r.LastCaughtUp = max(r.LastCaughtUp, env.Now)

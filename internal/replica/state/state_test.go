@@ -275,3 +275,38 @@ func TestJoinAtLogStart(t *testing.T) {
 		t.Errorf("the follower does not join without these records (%v)", err)
 	}
 }
+
+// A follower was in sync until it stopped, and returns with a backlog within
+// replica.lag.time.max.ms. Nobody waits for it until it keeps up again.
+func TestRestartedFollowerHoldsNothingUp(t *testing.T) {
+	for _, returnsAt := range []int64{0, 5} { // with an emptied log, and with the same
+		env := Env{Now: 100_000, LagMax: 30_000, MinISR: 2, Eligible: func(int32, int64) bool { return true }}
+		p := New(1, 5, 5)
+		reg := Registration{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
+		fetch := func(id int32, epoch, offset int64) {
+			env.Now += 100
+			if _, _, err := p.Fetched(Fetch{Replica: id, BrokerEpoch: epoch, Offset: offset}, p.leo, &env); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write := func(leo int64) {
+			p.Appended(leo, &env)
+			fetch(2, 1, leo)
+		}
+		p.Become(reg, 5, 5, &env)
+		fetch(3, 1, 5)
+		reg.ISR, reg.PartitionEpoch = []int32{1, 2}, 1
+		env.Eligible = func(id int32, epoch int64) bool { return id != 3 || epoch == 2 }
+		p.Become(reg, 5, 5, &env)
+		write(50)
+
+		fetch(3, 2, returnsAt)
+		if write(60); p.hw != 60 || p.isTimed(p.follower(3), &env) {
+			t.Errorf("after a return at offset %d, the high watermark is %d of 60; timed: %t", returnsAt, p.hw, p.isTimed(p.follower(3), &env))
+		}
+		fetch(3, 2, 50)
+		if write(70); p.hw != 60 {
+			t.Errorf("the high watermark has gone to %d, away from a follower that is about to join", p.hw)
+		}
+	}
+}
