@@ -189,7 +189,7 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 	if dirty > 0 {
 		d.ratio = float64(dirty) / float64(clean+dirty)
 	}
-	d.due = dirty > 0 && (d.due || d.ratio > c.MinDirtyRatio)
+	d.due = dirty > 0 && (d.due || d.ratio > c.MinDirtyRatio || d.from < l.remote.compactTo.Load())
 	return d, nil
 }
 

@@ -24,6 +24,9 @@ type RemoteLimits struct {
 	CopiedTo int64
 	// MayCompact allows compaction, which keeps all tombstones and transaction markers.
 	MayCompact bool
+	// CompactTo is the offset up to which the uploads wait for that compaction, or 0. The log rolls
+	// the segment that has it, and disregards min.cleanable.dirty.ratio until then.
+	CompactTo int64
 }
 
 // RemoteState is what a log knows of tiered storage, and its remoteFile. The append lock orders the
@@ -36,6 +39,7 @@ type RemoteState struct {
 	mu         sync.Mutex  // orders the changes of the limits and of the settings
 	copiedTo   atomic.Int64
 	mayCompact atomic.Bool
+	compactTo  atomic.Int64
 	// start is the log start offset for clients, and the leader epoch that has set it; nil if none
 	// is known.
 	start atomic.Pointer[EpochStart]
@@ -62,6 +66,7 @@ func (r *RemoteState) SetLimits(c *LogConfig, limits RemoteLimits) {
 	if r.config.Load() == c {
 		r.copiedTo.Store(min(limits.CopiedTo, r.extent.endOffset()))
 		r.mayCompact.Store(limits.MayCompact)
+		r.compactTo.Store(limits.CompactTo)
 	}
 }
 
@@ -71,6 +76,7 @@ func (r *RemoteState) setConfig(c *LogConfig) {
 	defer r.mu.Unlock()
 	r.copiedTo.Store(0)
 	r.mayCompact.Store(false)
+	r.compactTo.Store(0)
 	r.config.Store(c)
 }
 

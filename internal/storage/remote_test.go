@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -34,5 +35,28 @@ func TestRemoteLimitsOfOtherSettings(t *testing.T) {
 	l.SetConfig(c)
 	if l.Remote().SetLimits(old, RemoteLimits{CopiedTo: 120}); l.Remote().CopiedTo() != 0 {
 		t.Errorf("limits from before a change of the settings count: copied up to %d", l.Remote().CopiedTo())
+	}
+}
+
+// The uploads wait for a compaction up to an offset in the active segment, and the log is too clean
+// for min.cleanable.dirty.ratio.
+func TestCompactionThatUploadsAwait(t *testing.T) {
+	c := compactConfig()
+	c.Remote, c.LocalRetention, c.MinDirtyRatio = true, -1, 0.5
+	l := &keyedLog{Log: open(t, newMem(t), LogOptions{Config: c})}
+	for i := range 50 {
+		l.put(t, fmt.Sprint(i))
+	}
+	l.compact(t)
+	end, before := l.End().Offset, l.Compaction().CompactedTo()
+	for _, step := range []struct{ awaited, want int64 }{{0, before}, {end + 1, before}, {end, end}} {
+		l.Remote().SetLimits(l.Config(), RemoteLimits{MayCompact: true, CompactTo: step.awaited})
+		if _, err := l.maintain(time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		l.compact(t)
+		if got := l.Compaction().CompactedTo(); got != step.want || before == end {
+			t.Errorf("the uploads wait for offset %d of %d: compacted up to %d, want %d", step.awaited, end, got, step.want)
+		}
 	}
 }

@@ -182,14 +182,17 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 
 // rollIdle begins a new segment if the active one was begun more than segment.ms ago, or all its
 // records are past local retention. Else they would not be copied as long as nobody writes. It
-// also does if all its records are below the log start, so that it can be deleted.
+// also does if the uploads wait for its compaction, or if all its records are below the log start,
+// so that it can be deleted.
 func (l *Log) rollIdle(now time.Time) error {
 	if l.segments.active().Size() == 0 {
 		return nil
 	}
 	c := l.Config()
 	old, err := l.segments.expired(l.segments.active().Segment, now, c.LocalRetention)
-	if err == nil && (c.Remote && (old || now.UnixMilli()-l.segments.begun > c.SegmentAge.Milliseconds()) || l.StartOffset() == l.End().Offset) {
+	compactTo := l.remote.compactTo.Load()
+	awaited := l.segments.active().Base < compactTo && compactTo <= l.End().Offset
+	if err == nil && (c.Remote && (old || awaited || now.UnixMilli()-l.segments.begun > c.SegmentAge.Milliseconds()) || l.StartOffset() == l.End().Offset) {
 		_, err = l.roll(l.End().Offset, now.UnixMilli())
 	}
 	return err

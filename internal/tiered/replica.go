@@ -134,6 +134,9 @@ func (t *Tier) syncOwed(ctx context.Context, r Replica, plan state.Plan) (state.
 	if !owed || err != nil && !errors.Is(err, state.ErrFenced) || t.copiedTo(r.Log) > from || !r.Unchanged() {
 		return plan, err
 	}
+	if next, err := t.plan(r); err != nil || next.CompactDisk { // the copy has shown that the disk comes first
+		return plan, err
+	}
 	return plan, fmt.Errorf("the segment at offset %d is due, and was not copied: it waits for a repair, or another leader has written to the store", from)
 }
 
@@ -153,7 +156,7 @@ func (t *Tier) prepare(ctx context.Context, r Replica, claimed bool) (state.Plan
 	if err := errors.Join(r.Log.Remote().Mark(), t.followBounds(r), saveStart(r.Log), t.forgetEpochs(r)); err != nil {
 		return plan, err
 	}
-	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk}
+	limits := storage.RemoteLimits{MayCompact: plan.CompactDisk, CompactTo: plan.CompactTo}
 	if isSnapshotDue(r.Log) {
 		err = t.restoreProducers(ctx, r.Log)
 	} else if claimed { // else this broker may be unable to read what it has deleted

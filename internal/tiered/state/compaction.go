@@ -11,14 +11,23 @@ import (
 // later, also if that has left the disk meanwhile.
 //
 // The disks of a topic may have been compacted before it had tiered storage, each to another
-// offset. One may lack a tombstone whose value another one still has, and copies. owesCompaction
+// offset. One may lack a tombstone whose value another one still has, and copies. owedCompaction
 // and standsInFor keep such a value from reappearing. Likewise, one may have forgotten an aborted
 // transaction whose records another one copies: see firstWithUnknownAborts.
 
-// owesCompaction reports whether a disk has to be compacted before its segments are copied. Else
-// the copies would not stand in for it.
-func (p *Partition) owesCompaction(r *Replica) bool {
-	return r.Compact && r.Purged > max(r.LocalStart, r.CompactedTo) || r.Leads && r.CompactedTo < r.Rewritten && p.firstWithUnknownAborts(r) != nil
+// owedCompaction returns the offset up to which a disk has yet to be compacted before its segments
+// are copied, or 0. Else the copies would not stand in for it.
+func (p *Partition) owedCompaction(r *Replica) (to int64) {
+	if r.Compact && r.Purged > r.LocalStart {
+		to = r.Purged
+	}
+	if s := p.firstWithUnknownAborts(r); s != nil && r.Leads {
+		to = max(to, min(r.Rewritten, s.LastOffset+1)) // a mirror may not reach Rewritten for long
+	}
+	if to <= r.CompactedTo {
+		return 0
+	}
+	return to
 }
 
 // firstWithUnknownAborts returns the first stored segment that may have aborted records of which

@@ -16,6 +16,8 @@ type Plan struct {
 	// CompactDisk says that the replica's own segments may be compacted. Tombstones and transaction
 	// markers have to stay.
 	CompactDisk bool
+	// CompactTo is the offset up to which they must be compacted before any is copied, or 0.
+	CompactTo int64
 
 	// Lead says that a leader has to write its Lead record, and ask again. The fields below are
 	// only for a leader that has read it back, and is not fenced.
@@ -56,7 +58,11 @@ func (p *Partition) Next(r *Replica, now int64) Plan {
 	if !r.Enabled && len(p.segments) == 0 && b.Start <= r.First && (r.First == r.LocalStart || !r.Damaged) {
 		return Plan{Release: true}
 	}
-	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: !r.copies() || p.owesCompaction(r), Lead: r.Leads && p.NeedsLead(r.Epoch, true)}
+	plan := Plan{CopiedTo: p.CopiedTo(r), CompactDisk: true, Lead: r.Leads && p.NeedsLead(r.Epoch, true)}
+	if r.copies() {
+		plan.CompactTo = p.owedCompaction(r)
+		plan.CompactDisk = plan.CompactTo > 0
+	}
 	if !p.isLedBy(r) {
 		return plan
 	}
