@@ -83,10 +83,15 @@ func (p *Partition) timeReplicas(env *Env) {
 }
 
 // isTimed reports whether a follower is expected to keep up. One that is catching up is not. One
-// that has caught up holds up the high watermark, even if its disk keeps it from joining the ISR.
-// An evicted one has to show that it is well.
+// that has caught up holds up new appends, even if its disk keeps it from joining the ISR. Without
+// those, it may take its time to sync what it has copied. An evicted one has to show that it is
+// well.
 func (p *Partition) isTimed(f *Replica, env *Env) bool {
-	return p.inMaximalISR(f.ID) || f.hasFetched && f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch)
+	if p.inMaximalISR(f.ID) {
+		return true
+	}
+	matters := p.hw < p.leo || p.durable < min(p.wanted, p.leo) || env.evicts(f.ID)
+	return matters && f.hasFetched && f.caughtUp(p.leo, env) && env.Eligible(f.ID, f.BrokerEpoch)
 }
 
 // IsTiming reports whether an append is being timed, so that [Partition.Observe] will have news.

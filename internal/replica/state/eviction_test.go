@@ -132,3 +132,25 @@ func TestBacklogIsNoSickness(t *testing.T) {
 		t.Errorf("after broker 3 has stopped, the leader proposes %+v; want the ISR [1 2]", got)
 	}
 }
+
+// A follower outside the ISR has copied the whole log, and its disk takes a while to sync it.
+func TestSyncOfCatchUpCountsOnlyIfAppendsWait(t *testing.T) {
+	env := &Env{Now: 100_000, LagMax: 30_000, MinISR: 2, Disks: EveryoneWaits, Eligible: func(int32, int64) bool { return true }}
+	p := New(1, 0, 0)
+	p.Become(Registration{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Leader: 1}, 0, 0, env)
+	for _, step := range []struct {
+		leo  int64
+		want time.Duration
+	}{{5, 0}, {6, 600 * time.Millisecond}} {
+		p.Want(step.leo)
+		p.Appended(step.leo, env)
+		p.Synced(step.leo, env)
+		_, _, _ = p.Fetched(Fetch{Replica: 2, Offset: step.leo, SyncedOffset: step.leo}, step.leo, env)
+		_, _, _ = p.Fetched(Fetch{Replica: 3, Offset: step.leo}, step.leo, env)
+		env.Now += 600
+		observed := map[int32]outlier.Observation{}
+		if p.Observe(observed, env); observed[3].Waiting != step.want || p.HighWatermark() != 5 {
+			t.Errorf("log end %d, high watermark %d: broker 3 is awaited for %v, want %v", step.leo, p.HighWatermark(), observed[3].Waiting, step.want)
+		}
+	}
+}
