@@ -55,6 +55,7 @@ func acceptLoss(r *run, s step) {
 		}
 		l := &loss{producer: r.newProducer(s), step: s}
 		defer l.close()
+		defer l.pauseBalancer()()
 		l.awaitSettled()
 		// With the brokers' log.roll.ms, the batch could be copied before it is corrupted.
 		l.partition = newTopic(r, append(args{fmt.Sprint("name=", s.verb, "-", l.number), "segment.ms=86400000"}, s.args...)).partition(0)
@@ -113,12 +114,16 @@ func (l *loss) batchesOn(m *machine) []storedBatch {
 // last segment fits into that, so nothing copies or compacts the victim yet.
 func (l *loss) writeVictim() (ok bool) {
 	l.writeKeys(15)
-	for begun := false; !begun; {
+	if l.retry(fmt.Sprint("roll a segment of ", l.partition), func() error {
 		if l.writeKey("0") == nil || !l.sleep(time.Second) { // until the file has the batch
-			return false
+			return finalError{errors.New("the write has failed")}
 		}
-		batches := l.batchesOn(l.replicas[0])
-		begun = len(batches) > 0 && batches[len(batches)-1].pos == 0
+		if batches := l.batchesOn(l.replicas[0]); len(batches) == 0 || batches[len(batches)-1].pos > 0 {
+			return fmt.Errorf("the last batch on node %d begins no segment", l.replicas[0].id)
+		}
+		return nil
+	}) != nil {
+		return false
 	}
 	t := &transactor{producer: l.newTransactionalProducer(l.step)}
 	defer t.close()

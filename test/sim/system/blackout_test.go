@@ -27,6 +27,7 @@ func withReplicatedTopic(r *run, s step, settings string, crash func(*producer, 
 		}
 		w := r.newProducer(s)
 		defer w.close()
+		defer w.pauseBalancer()()
 		w.awaitSettled()
 		p := newTopic(r, strings.Fields(fmt.Sprintf("name=%s-%d replicas=1,2,3 %s", s.verb, w.number, settings))).partition(0)
 		w.awaitSettled()

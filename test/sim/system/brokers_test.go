@@ -102,6 +102,15 @@ func throttle(r *run, s step) {
 	r.sleep(s.duration("for"))
 }
 
+// pauseBalancer keeps replicas where they are, for an operation that finds them by their nodes.
+func (c *client) pauseBalancer() (resume func()) {
+	enable := func(value string) {
+		c.admin(alterConfigs(kmsg.ConfigResourceTypeBroker, "", map[string]string{"ottla.balance.enable": value}))
+	}
+	enable("false")
+	return func() { enable("true") }
+}
+
 func drawBalance(d *draw) string {
 	return when(d.brokers > 1, pick(d, "ottla.balance.enable=false", "ottla.balance.enable=true ottla.balance.dead.after.ms=2000"))
 }
