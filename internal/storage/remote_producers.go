@@ -57,10 +57,13 @@ func (l *Log) RestoreProducers(snapshot []byte, offset int64) error {
 }
 
 // DoWithoutSnapshot ends the wait for [Log.RestoreProducers], when remote storage has no snapshot
-// for the log. The producers that have no batch on the disk then count as new ones.
+// for the log and [integrity.State.DoWithoutSnapshot] expects none. The producers that have no
+// batch on the disk then count as new ones.
 func (p *Producers) DoWithoutSnapshot() {
 	start, first := p.extent.startOffset(), p.extent.firstSegment()
 	p.integrity.update(func(s *integrity.State) { s.DoWithoutSnapshot(start, first) })
-	p.dir.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
-		"localLogStartOffset", max(start, first))
+	if !p.NeedsSnapshot() {
+		p.dir.logger.Warn("neither the disk nor remote storage has a producer snapshot; retries of batches before the local log start are not recognised",
+			"localLogStartOffset", max(start, first))
+	}
 }

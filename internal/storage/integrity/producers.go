@@ -147,8 +147,13 @@ func (s *State) NeedsSnapshot(start, firstSegment int64) bool {
 	return slices.ContainsFunc(s.Ranges, needs) || slices.ContainsFunc(s.Ended, needs)
 }
 
-// DoWithoutSnapshot ends the need for a snapshot, since the object store has none either.
+// DoWithoutSnapshot ends the need for a snapshot, since the object store has none either. The need
+// stays while records before the first segment await their repair: another replica may have them,
+// and upload them with their snapshot later.
 func (s *State) DoWithoutSnapshot(start, firstSegment int64) {
+	if slices.ContainsFunc(s.Ranges, func(r Range) bool { return r.Overlaps(start, firstSegment) && !s.IsGivenUp(r) }) {
+		return
+	}
 	s.removeEffects(func(r *Range) { r.Unreplayed = r.Unreplayed && !r.NeedsSnapshot(start, firstSegment) })
 }
 

@@ -76,9 +76,13 @@ func TestLifetime(t *testing.T) {
 		"readable at a start":  {func(s *State) { s.MarkReadable(isHole) }, 0, 0, 40, "[12-16 replay-due unreplayed open-from=11]", 12, ""},
 		"deleted at a start":   {func(s *State) { s.MarkReadable(isHole) }, 17, 10, 40, "[12-16 replay-due unreplayed open-from=11]", 40, "[12-16 deleted open-from=11]"},
 		"left to the store":    {func(s *State) { s.LeaveToStore(hole, 20) }, 0, 20, 40, "[12-16 snapshot-due unreplayed]", 12, ""},
-		"no snapshot exists":   {func(s *State) { s.DoWithoutSnapshot(0, 20) }, 0, 20, 40, "12-16 open-from=11", 40, "12-16"},
+		"no snapshot yet":      {func(s *State) { s.DoWithoutSnapshot(0, 20) }, 0, 20, 40, "12-16 unreplayed open-from=11", 12, "12-16"},
 		"its segment is gone":  {func(s *State) { s.TruncateStart(20) }, 20, 20, 40, "", 40, ""},
 		"the log is truncated": {func(s *State) { s.TruncateEnd(12) }, 0, 0, 12, "", 12, ""},
+		"lost, and no snapshot exists": {func(s *State) {
+			s.SetStatus(hole, Lost, s.Role.LeaderEpoch)
+			s.DoWithoutSnapshot(0, 20)
+		}, 0, 20, 40, "12-16 lost open-from=11", 40, "12-16 lost"},
 		"a tail was lost before it": {func(s *State) {
 			s.InterruptAtEnd(5, 12)
 			s.TruncateEnd(12)
