@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -67,6 +68,35 @@ func TestNoAppendBelowDroppedEpoch(t *testing.T) {
 					t.Errorf("the log has the epochs %s", got)
 				}
 			})
+		})
+	}
+}
+
+// A flush saves the epochs that a trim has cut, and a crash brings the trimmed batches back. A
+// follower whose last epoch is 1 must learn that it ends at offset 1, and not at the trim.
+func TestEpochsOfUndoneTrim(t *testing.T) {
+	for _, trim := range []int64{2, 3, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newJournalScript(t)
+			s.create("t", topicID)
+			l := s.logs["t"]
+			for _, epoch := range []int32{1, 3, 3, 5} {
+				b, h := build(t, record.BatchOptions{}, 1, 10, 1)
+				_, err := l.AppendAsLeader(b, h, LeaderAppend{LeaderEpoch: epoch})
+				s.must(err)
+			}
+			want := l.BatchEpochs()
+			s.must(l.Flush(4))
+			_, err := l.DeleteRecordsBefore(trim)
+			s.must(err)
+			s.must(l.saveEpochs())
+			crashed := s.fsys.Crash(0, nil)
+			kill(t, s.dirs...)
+			dirs := loadJournalDirs(t, crashed)
+			defer kill(t, dirs...)
+			if got := dirs[0].Log(journaledPartition).BatchEpochs(); !slices.Equal(got, want) {
+				t.Errorf("after a trim to %d, the epochs are %v, want %v", trim, got, want)
+			}
 		})
 	}
 }

@@ -466,6 +466,9 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 	r.reportRanges()
 	r.keepEpochsOfRanges()
 	l.epochs.update(l.epochs.get().TruncateEnd(end))
+	if err := r.deriveFirstEpochs(end); err != nil {
+		return err
+	}
 	l.epochs.update(l.epochs.get().TruncateStart(l.StartOffset()))
 	l.epochs.unsaved.Store(r.rewriteEpochs || !slices.Equal(l.epochs.get(), r.savedEpochs))
 	if err := r.interruptAtLostSegments(); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/integrity"
+	"ottla/internal/storage/leaderepoch"
 	"ottla/internal/storage/segment"
 )
 
@@ -94,6 +95,42 @@ func (r *recovery) keepEpochsOfRanges() {
 			}
 		}
 	}
+}
+
+// deriveFirstEpochs adds the leader epochs of the batches before the first known one, in a log that
+// ends at offset end. A trim cuts the epochs at once, so their checkpoint may reach the disk before
+// the log start offset does. A crash then brings back batches without their epochs. A leader would
+// name its first known epoch's start as the end of all older ones, and a follower would keep
+// diverging records up to there.
+func (r *recovery) deriveFirstEpochs(end int64) error {
+	known, start := r.l.epochs.get(), r.l.StartOffset()
+	to := min(known.FirstAbove(UnknownEpoch), end)
+	var epochs leaderepoch.Cache
+	for _, s := range r.segments[max(0, segmentAt(r.segments, start)):] {
+		if max(s.Base, start) >= to {
+			break
+		}
+		p, err := s.Pin()
+		if err != nil {
+			return err
+		}
+		w := p.Walk(0, s.Size())
+		h, _, err := w.Next()
+		for ; err == nil && h.BaseOffset < to && h.LeaderEpoch >= 0; h, _, err = w.Next() {
+			epochs, _ = epochs.Assign(max(h.LeaderEpoch, epochs.Latest()), h.BaseOffset)
+		}
+		w.Close()
+		p.Release()
+		s.Drop()
+		if err == nil { // it has reached to, or batches that are older than leader epochs
+			break
+		}
+	}
+	for _, e := range known {
+		epochs, _ = epochs.Assign(e.Epoch, e.Offset)
+	}
+	r.l.epochs.set(epochs)
+	return nil
 }
 
 // rebuildEpochs derives the leader epochs from the batches, as their unverified checkpoint is
