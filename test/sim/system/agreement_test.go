@@ -136,7 +136,8 @@ func (r *run) seeSegments(wanted func(partition string) bool) {
 }
 
 // checkAgreement compares the committed segments of a partition's replicas. It leaves out a file in
-// which a bit was flipped: that is repaired only once somebody reads it. No copy may have the flip.
+// which a bit was flipped: that is repaired only once somebody reads it. No copy may have the flip,
+// unless it is in the leader epoch of a last batch. The readings compare that batch's records.
 func (h *history) checkAgreement(p *partition) *violation {
 	if h.beyondBudget || p.unclean || p.deleted {
 		return nil
@@ -149,7 +150,7 @@ func (h *history) checkAgreement(p *partition) *violation {
 	for _, s := range segments {
 		for _, b := range s.batches {
 			other, known := origins[b.BaseOffset]
-			if known && other.epoch != b.LeaderEpoch {
+			if known && other.epoch != b.LeaderEpoch && !slices.Contains(p.corruptEpochs, b.BaseOffset) {
 				return violationf("diverged", "at offset %d of %v, node %d has kept a batch of leader epoch %d, and node %d one of epoch %d",
 					b.BaseOffset, p, other.node, other.epoch, s.node, b.LeaderEpoch)
 			}

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -160,9 +161,10 @@ func corrupt(r *run, s step) {
 			at = pick(rng, digits[0], pick(rng, digits...)) // a leading digit does most harm
 			bit = digitFlip(data[at], rng)
 		}
-		if isLastEpoch(m.disk, name, data, at) {
-			for _, p := range r.history.livePartitions() {
-				r.history.update(func() { p.lastEpochCorrupt = p.lastEpochCorrupt || p.String() == path.Base(dir) })
+		for _, p := range r.history.livePartitions() {
+			if p.String() == path.Base(dir) && isLastEpoch(m.disk, name, data, at) {
+				base := int64(binary.BigEndian.Uint64(data[slices.Max(batchPositions(data)):]))
+				r.history.update(func() { p.corruptEpochs = append(p.corruptEpochs, base) })
 			}
 		}
 		data[at] ^= bit

@@ -257,7 +257,7 @@ func (m *mirror) checkProblem(p *partition, row protocol.MirrorPartition) {
 	justified := get(p.topic.history, func() bool {
 		switch row.Problem {
 		case protocol.SourceTruncated:
-			return p.mirrored.sourceMayTruncate() || from.deleted || p.lastEpochCorrupt || from.lastEpochCorrupt
+			return p.mirrored.sourceMayTruncate() || from.deleted || len(p.corruptEpochs)+len(from.corruptEpochs) > 0
 		case protocol.SourceRecreated:
 			return from.deleted || m.source.history.beyondBudget
 		case protocol.SourceDeleted:

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"syscall"
 
 	"ottla/internal/base/vfs"
@@ -17,8 +18,14 @@ import (
 func drawLogRepair(d *draw) string { return drawNodeFault(d) + when(d.chance(50), " "+drawTopic(d)) }
 
 // repairLogs runs `ottla log repair` after a power failure: for all log directories of a node, or
-// for partition 0 of a topic.
+// for partition 0 of a topic. It does nothing once the leader epoch of a last batch was corrupted:
+// the command would take that for verified, see docs/reference/format/checksums.md#limits.
 func repairLogs(r *run, s step) {
+	partitions, hasCorruptEpoch := r.history.livePartitions(), func(p *partition) bool { return len(p.corruptEpochs) > 0 }
+	if get(r.history, func() bool { return slices.ContainsFunc(partitions, hasCorruptEpoch) }) {
+		r.logf("skipped, as a leader epoch is corrupt: %v", s)
+		return
+	}
 	runOffline(r, s, func(m *machine) {
 		paths := m.logDirs()
 		if topic := s.text("topic"); topic != "" {
