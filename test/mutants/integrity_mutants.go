@@ -81,4 +81,14 @@ var integrityMutants = []mutant{
 		new:    "r.point = max(r.point, next)\n\t\tif next = base; found ||",
 		script: "lost-segment-after-unsaved-epoch.txt",
 	},
+	{
+		name: "batches that a crash brings back have no leader epochs", file: "internal/storage/recover_epochs.go", tests: "internal/storage",
+		old: "if max(s.Base, start) >= to {",
+		new: "if true {",
+	},
+	{
+		name: "a replica does without a snapshot that another has yet to upload", file: "internal/storage/integrity/producers.go", tests: "internal/storage/integrity",
+		old: "return r.Overlaps(start, firstSegment) && !s.IsGivenUp(r) })",
+		new: "return false })",
+	},
 }
