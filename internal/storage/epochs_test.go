@@ -86,7 +86,10 @@ func TestEpochsOfUndoneTrim(t *testing.T) {
 				s.must(err)
 			}
 			want := l.BatchEpochs()
-			s.must(l.Flush(4))
+			closeClean(t, s.dirs[0]) // so that no start reads these batches again
+			closeClean(t, s.dirs[1])
+			s.dirs = loadJournalDirs(t, s.fsys)
+			l = s.dirs[0].Log(journaledPartition)
 			_, err := l.DeleteRecordsBefore(trim)
 			s.must(err)
 			s.must(l.saveEpochs())

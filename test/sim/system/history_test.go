@@ -72,8 +72,8 @@ type partition struct {
 	trims    []*trimRequest
 	deleted  bool // with its topic
 	unclean  bool // an unclean election may have happened
-	// corruptEpochs are the base offsets of batches whose leader epoch was changed while they were a
-	// replica's last. No checksum reveals that, and after a crash nothing else does.
+	// corruptEpochs are the base offsets of batches whose leader epoch was changed while they were
+	// a replica's last. No checksum reveals that, and after a crash nothing else does.
 	corruptEpochs []int64
 	// reversed is set with deleted if the partition is to follow its former mirror. From then on
 	// the history has it as another partition.
