@@ -390,14 +390,14 @@ func (m *machine) beforeDiskOp(p *process, disk *vfs.Mem, op vfs.Op) error {
 	if faults.tripwire != nil {
 		m.trip(p, faults.tripwire, op)
 	}
-	// A slow disk may have been full when the copy was tried, some operations before the
+	// The disk may have been full when the copy was tried, some operations and fsyncs before the
 	// truncation.
 	if faults, err = m.proceed(p); err == nil {
 		m.runProbes()
 		err = m.injectedError(disk, op.Kind, op.Path)
 	}
 	if err == nil && op.Kind == vfs.OpTruncate && strings.HasSuffix(op.Path, ".log") && faults.capacity == 0 && !m.refusesSpace() &&
-		time.Since(faults.lastFull) > 10*delay {
+		time.Since(faults.lastFull) > 10*(delay+m.cluster.fsync) {
 		m.checkQuarantined(disk.Kill(), op.Path, op.Off)
 	}
 	return err
