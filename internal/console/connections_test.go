@@ -28,10 +28,18 @@ func TestManyConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := conns[0].SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatal(err)
+	// Which one is closed depends on the order in which the server has got to their requests.
+	ended := make(chan error, len(conns))
+	for _, c := range conns {
+		if err := c.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			_, err := io.ReadAll(c)
+			ended <- err
+		}()
 	}
-	if _, err := io.ReadAll(conns[0]); errors.Is(err, os.ErrDeadlineExceeded) {
+	if errors.Is(<-ended, os.ErrDeadlineExceeded) {
 		t.Errorf("the console keeps %d connections", len(conns))
 	}
 	if status, _, _ := get(t, url+"/livez"); status != http.StatusOK {
