@@ -87,7 +87,7 @@ func TestBrowser(t *testing.T) {
 	t.Run("keyboard", func(t *testing.T) { changeByKeyboard(t, ctx, url) })
 
 	// A tail shows what is written, and what came while it was stopped.
-	do(t, ctx, chromedp.Navigate(url+"/topics/shop.orders"), chromedp.Click(chromedp.CSS(`nav.tabs a[href$="/records"]`)), waitFor("0 records since"), chromedp.Click(chromedp.CSS("input[name=text]")))
+	do(t, ctx, chromedp.Navigate(url+"/topics/shop.orders"), loaded, chromedp.Click(chromedp.CSS(`nav.tabs a[href$="/records"]`)), waitFor("0 records since"), chromedp.Click(chromedp.CSS("input[name=text]")))
 	produce(t, brokers[0].Addr(), "first")
 	do(t, ctx, waitForIn(".records", "first"), chromedp.Click(chromedp.CSS("button[data-do=stop]")), waitFor("Stopped."))
 	produce(t, brokers[0].Addr(), "second")
@@ -171,6 +171,11 @@ func do(t *testing.T, ctx context.Context, steps ...chromedp.Action[chromedp.Voi
 		}
 	}
 }
+
+// loaded waits until the page has drawn the responses to all its requests. Until then, a response
+// may move an element between the moment that chromedp.Click locates it and the click.
+var loaded = waitUntil("complete page",
+	`['/visitor', '/cluster', screen().path, ...screen().more || []].every(path => facts.has(path)) && frame === null`)
 
 // waitFor waits until the page has a text.
 func waitFor(text string) chromedp.Action[chromedp.Void] { return waitForIn("body", text) }

@@ -76,7 +76,7 @@ func lookAtForms(t *testing.T, ctx context.Context, url string) {
 		"alter": {"/settings", "log.retention.ms\t1d", "Sets log.retention.ms of all brokers"}, "produce": {"/topics/shop.orders/records", "", "Writes a record"},
 		"seek": {"/groups/billing", "", "The offsets do not change"}, "deleteGroup": {"/groups/billing", "", "Permanently deletes"}, "pause": {"/brokers", "", "Pauses automatic balancing"},
 	} {
-		do(t, ctx, chromedp.Navigate(url+page.path), chromedp.Click(chromedp.CSS(fmt.Sprintf("[data-change=%s]", form))), waitFor("Close"), chromedp.KeyEvent(page.typed))
+		do(t, ctx, chromedp.Navigate(url+page.path), loaded, chromedp.Click(chromedp.CSS(fmt.Sprintf("[data-change=%s]", form))), waitFor("Close"), chromedp.KeyEvent(page.typed))
 		do(t, ctx, chromedp.Evaluate[chromedp.Void](`document.querySelector('#change [data-part=fields]')?.requestSubmit()`), waitForIn("#change", page.shows))
 		inspect(t, ctx, "form-"+form)
 	}

@@ -42,5 +42,5 @@ func TestBrowserMirrors(t *testing.T) {
 	check(t, err)
 	do(t, ctx, waitFor("1 partition: source deleted"), waitFor("returns-0: The source no longer has the topic."), waitForIn("main tbody tr", "returns-0"))
 	inspect(t, ctx, "mirror")
-	do(t, ctx, chromedp.Navigate(b.ConsoleURL()), chromedp.Click(chromedp.CSS(`.problems a[href="/mirrors/east"]`)), waitFor("It has 1 problem."))
+	do(t, ctx, chromedp.Navigate(b.ConsoleURL()), loaded, chromedp.Click(chromedp.CSS(`.problems a[href="/mirrors/east"]`)), waitFor("It has 1 problem."))
 }
