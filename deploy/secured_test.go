@@ -250,7 +250,9 @@ func (s *securedCluster) checkRefusals() {
 	}
 }
 
-// checkLoadBalancers shows that the bootstrap load balancer leads to those of the brokers.
+// checkLoadBalancers shows that the bootstrap load balancer leads to those of the brokers, and that
+// each of them forwards. A load balancer gets its address at the first connection, which hangs if
+// it comes before kube-proxy's rule. After this check no producer makes a first one.
 func (s *securedCluster) checkLoadBalancers(login sasl.Mechanism) {
 	s.t.Helper()
 	await(s.t, "the brokers advertise their load balancers", func() error {
@@ -265,6 +267,13 @@ func (s *securedCluster) checkLoadBalancers(login sasl.Mechanism) {
 		}
 		return nil
 	})
+	for id := range 3 {
+		address := fmt.Sprintf("kafka-%d.%s:9094", id, domain)
+		await(s.t, address+" forwards", func() error {
+			_, err := s.describe(address, login)
+			return err
+		})
+	}
 }
 
 // scrape reads the metrics of a broker and of a controller as the PodMonitor has Prometheus do. It
