@@ -30,7 +30,7 @@ import (
 
 // Version is ottla's semantic version, also of its image, chart and changelog. After a change,
 // go test . -run Version -update writes it wherever it stands.
-const Version = "0.12.0"
+const Version = "0.13.0"
 
 // A Config says how to start a node. The zero value is a lone broker and controller on free
 // loopback ports, whose consumer groups begin without delay. Its data is in a temporary directory

@@ -6,7 +6,7 @@
 name: ottla
 
 x-node: &node
-  image: "ottla:0.12.0"
+  image: "ottla:0.13.0"
   restart: unless-stopped
   stop_grace_period: 1m # time for the controlled shutdown, which transfers leadership
   healthcheck:

@@ -126,7 +126,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
       - name: ottla
-        image: "ottla:0.12.0"
+        image: "ottla:0.13.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new
@@ -241,7 +241,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       containers:
       - name: ottla
-        image: "ottla:0.12.0"
+        image: "ottla:0.13.0"
         args:
         - serve
         - --format-new=/data/log # without its volume a pod does not start, so an empty one is new

@@ -1,7 +1,7 @@
 # An image for Testcontainers' Kafka modules. They start a broker with a shell script, which calls
 # the scripts of Apache's image (Java) or Confluent's (Go, Python, Node). ottla's own image has no shell.
 FROM debian:stable-slim
-COPY --from=ottla:0.12.0 /ottla /usr/local/bin/ottla
+COPY --from=ottla:0.13.0 /ottla /usr/local/bin/ottla
 COPY run /etc/kafka/docker/run
 COPY bin /usr/local/bin
 COPY confluent /etc/confluent/docker

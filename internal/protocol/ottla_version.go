@@ -24,8 +24,10 @@ const (
 	// Controllers apply the groups in an Envelope, and store those of delegation tokens, and the
 	// console's sign-outs.
 	OttlaVersion3 OttlaVersion = 3
+	// OttlaVersion4: the records and requests that the safe defaults need.
+	OttlaVersion4 OttlaVersion = 4
 
-	OttlaVersionLatest = OttlaVersion3
+	OttlaVersionLatest = OttlaVersion4
 	// OttlaVersionProtected is the lowest level with all protections of acknowledged records.
 	OttlaVersionProtected = OttlaVersion2
 )

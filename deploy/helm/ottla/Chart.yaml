@@ -2,6 +2,6 @@ apiVersion: v2
 name: ottla
 description: An event-streaming broker that speaks Apache Kafka's protocol
 type: application
-version: 0.12.0
-appVersion: 0.12.0
+version: 0.13.0
+appVersion: 0.13.0
 kubeVersion: ">=1.32.0-0"

@@ -1,5 +1,5 @@
 # The container image. `make image` builds it; push it to a registry that the nodes can reach.
-image: ottla:0.12.0
+image: ottla:0.13.0
 
 controllers: # always three
   storage: 10Gi
