@@ -159,7 +159,7 @@ var coordinatorKeys = []Key{
 	{Name: "offsets.retention.check.interval.ms", Type: Long, Default: to("600000"), Rule: atLeast(1), State: Honoured,
 		Doc: "Interval between checks for expired offsets, in milliseconds."},
 	{Name: "offsets.retention.minutes", Type: Int, Default: to("10080"), Rule: atLeast(1), State: Honoured,
-		Doc: "Offset retention: time for which the committed offsets of an empty group are kept, in minutes."},
+		Doc: "Offset retention: time for which the committed offsets of an empty group are kept, in minutes. If it is not set, a group keeps them beyond that while it has unread records."},
 	{Name: "offsets.topic.compression.codec", Type: Int, Default: to("0"), State: Honoured,
 		Doc: "Compression codec id of __consumer_offsets."},
 	{Name: "offsets.topic.num.partitions", Type: Int, Default: to("50"), Rule: atLeast(1), State: Honoured,

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -38,7 +39,17 @@ type Options struct {
 	Ledgers capacity.Ledgers
 	// CreateTopics makes the internal topics of streams groups. Only [Groups] needs it.
 	CreateTopics TopicCreator
+	// MeasureLogs asks the leaders of partitions for their ranges, until ctx ends. Only [Groups]
+	// needs it.
+	MeasureLogs func(ctx context.Context, partitions MeasureLogs) LogRanges
 }
+
+// The argument and the result of [Options.MeasureLogs].
+type (
+	MeasureLogs = group.MeasureLogs
+	LogRanges   = group.LogRanges
+	LogRange    = group.LogRange
+)
 
 // A TopicCreator creates topics with the rights of the session in ctx, and says how each has fared.
 // It returns within seconds.
@@ -53,7 +64,9 @@ type Groups struct {
 	authorize    auth.Authorizer
 	matches      *courier[*group.MatchTopics]  // by partition instead of broker
 	creations    *courier[*group.CreateTopics] // likewise
+	measurements *courier[group.MeasureLogs]   // likewise
 	createTopics TopicCreator
+	measureLogs  func(context.Context, MeasureLogs) LogRanges
 	logger       *slog.Logger
 	unconfirmed  UnconfirmedLog
 	config       atomic.Pointer[config.Config]
@@ -62,12 +75,12 @@ type Groups struct {
 // NewGroups returns a coordinator that leads nothing. Apply tells it what to lead, Close ends it.
 // Commits that are part of a transaction need t, and share groups need s. Both are closed later.
 func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
-	g := &Groups{authorize: o.Authorize, unconfirmed: o.LogUnconfirmed, transactions: t, shares: s, createTopics: o.CreateTopics, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+	g := &Groups{authorize: o.Authorize, unconfirmed: o.LogUnconfirmed, transactions: t, shares: s, createTopics: o.CreateTopics, measureLogs: o.MeasureLogs, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	if g.authorize == nil {
 		g.authorize = auth.AllowAll
 	}
 	g.config.Store(o.Config)
-	g.matches, g.creations = newCourier(g.match), newCourier(g.create)
+	g.matches, g.creations, g.measurements = newCourier(g.match), newCourier(g.create), newCourier(g.measure)
 	g.runner = runner.New(runner.Options[group.Op]{
 		NodeID: o.NodeID, Topic: records.GroupTopic, Find: o.Log, Decode: records.DecodeGroup, Perform: g.perform, Writes: group.Op.Writes, Settings: settingsOf(o.Config), Logger: o.Logger,
 		Ledgers: o.Ledgers, Kinds: group.Kinds[:], IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
@@ -103,6 +116,7 @@ func (g *Groups) Close() {
 	g.runner.Close()
 	g.matches.close()
 	g.creations.close()
+	g.measurements.close()
 }
 
 // perform starts a task of a partition's machine. It does not block.
@@ -118,7 +132,23 @@ func (g *Groups) perform(partition, _ int32, task any) {
 		g.creations.send(partition, task)
 	case *group.MatchTopics:
 		g.matches.send(partition, task)
+	case group.MeasureLogs:
+		g.measurements.send(partition, task)
+	case group.ReportEvicted:
+		g.logger.Warn("expired the offsets of idle groups with unread records, since the memory for groups is scarce; raise ottla.memory.groups.bytes to keep such offsets",
+			"groups", task.Groups)
 	}
+}
+
+// measureTimeout bounds the wait for leaders. The groups that read from one that has not responded
+// keep their offsets until the next check.
+const measureTimeout = 30 * time.Second
+
+// measure finds the ranges of logs for the expiry of offsets. The latest task replaces the others.
+func (g *Groups) measure(ctx context.Context, partition int32, tasks []group.MeasureLogs) {
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	g.runner.Enqueue(partition, group.Op{Request: g.measureLogs(ctx, tasks[len(tasks)-1])}, func(any, error) {})
 }
 
 // match matches regular expressions of groups.

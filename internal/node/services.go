@@ -178,9 +178,10 @@ func (b *brokerRole) startShareCoordinator(context.Context) (service, error) {
 
 func (b *brokerRole) startGroups(context.Context) (service, error) {
 	o := b.coordinatorOptions()
-	o.CreateTopics = b.Topics.Create
+	b.Lags = lag.NewMeter(b.node.view, b.Replicas, b.node.peers)
+	o.CreateTopics, o.MeasureLogs = b.Topics.Create, b.Lags.Ranges
 	g := coordinator.NewGroups(o, b.Transactions, b.Shares)
-	b.Groups, b.Lags = g, lag.NewMeter(b.node.view, b.Replicas, b.node.peers)
+	b.Groups = g
 	return service{apply: g.Apply, configure: g.Configure, close: bounded("the groups", g.Close)}, nil
 }
 

@@ -1,22 +1,37 @@
 package group
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // expire deletes offsets that have been of no use for offsets.retention.minutes, and groups that
 // are left with nothing. Source: KIP-211; OffsetMetadataManager.cleanupExpiredOffsets.
-func (m *Machine) expire() {
+//
+// Whether a group has unread records depends on logs that the machine cannot see. So a check has
+// two passes. The timer begins the first, with nil for logs. It keeps each group that may have
+// unread records, and asks for their logs. The response begins the second.
+func (m *Machine) expire(logs LogRanges) {
 	var ids []string
 	for id, whole := range m.all() {
 		if _, packed := m.packed[id]; !packed || m.mayExpire(whole) {
 			ids = append(ids, id)
 		}
 	}
+	pass := expiryPass{logs: logs, unknown: MeasureLogs{}}
 	m.sweep(0, len(ids), func(i int) {
-		// Other timers fire after the first part, and may have removed the group.
-		if g := m.group(ids[i]); g != nil && m.expireOffsets(ids[i], g) {
-			g.delete()
+		m.expireGroup(ids[i], func(due []offsetKey) bool { return m.keepUnread(&pass, due) })
+	}, func() {
+		isFirst := logs == nil
+		if isFirst && len(pass.unknown) > 0 {
+			m.out.Tasks = append(m.out.Tasks, pass.unknown)
+		} else {
+			m.setKept(pass.kept)
 		}
-	}, m.endExpiry)
+		if isFirst {
+			m.endExpiry()
+		}
+	})
 }
 
 // endExpiry forgets what else is old, and sets the timer of the next expiry.
@@ -28,7 +43,7 @@ func (m *Machine) endExpiry() {
 	m.timers.Set(timer{kind: expiryTimer}, m.now.Add(m.settings.OffsetsRetentionCheckInterval))
 }
 
-// mayExpire reports whether expireOffsets could delete anything of a group without members.
+// mayExpire reports whether expireGroup could delete anything of a group without members.
 func (m *Machine) mayExpire(g wholeGroup) bool {
 	since, _ := g.retentionStart()
 	for _, t := range g.offsets.topics {
@@ -41,25 +56,38 @@ func (m *Machine) mayExpire(g wholeGroup) bool {
 	return len(g.offsets.topics) == 0
 }
 
-// expireOffsets deletes a group's expired offsets, and reports whether the group may go too. The
-// only member that reads a topic may be restarting while others go on. So the time of an offset
-// counts from when a member last read the topic. (Apache counts from the commit.)
-func (m *Machine) expireOffsets(id string, g group) bool {
-	nothingLeft := g.isUnused() && len(m.offsets.open[id]) == 0
-	since, ok := g.retentionStart()
-	for _, k := range m.offsets.keys(id) {
-		topic, isRead := groupTopic{id, k.topic}, g.isSubscribed(k.topic)
-		if isRead {
-			m.offsets.read[topic] = m.nowMs()
-		}
-		o, committed := m.offsets.get(k)
-		if !ok || !committed || isRead || m.offsets.isPending(k) || !m.expired(o, max(since, m.offsets.read[topic])) {
-			nothingLeft = false
-			continue
-		}
+// expireGroup deletes a group's expired offsets unless keep wants them, and then the group if
+// nothing is left of it. keep is not called without offsets.
+func (m *Machine) expireGroup(id string, keep func(due []offsetKey) bool) {
+	g := m.group(id)
+	if g == nil { // other timers fire between the parts of a sweep, and may have removed it
+		return
+	}
+	keys := m.offsets.keys(id)
+	due := slices.DeleteFunc(slices.Clone(keys), func(k offsetKey) bool { return !m.isDue(g, k) })
+	if len(due) > 0 && keep(due) {
+		return
+	}
+	for _, k := range due {
 		m.deleteOffset(k)
 	}
-	return nothingLeft
+	if len(due) == len(keys) && g.isUnused() {
+		g.delete()
+	}
+}
+
+// isDue reports whether an offset's time is over. The only member that reads a topic may be
+// restarting while others go on. So the time counts from when a member last read the topic, which
+// isDue notes. (Apache counts from the commit.)
+func (m *Machine) isDue(g group, k offsetKey) bool {
+	topic := groupTopic{k.group, k.topic}
+	if g.isSubscribed(k.topic) {
+		m.offsets.read[topic] = m.nowMs()
+		return false
+	}
+	since, mayExpire := g.retentionStart()
+	o, committed := m.offsets.get(k)
+	return mayExpire && committed && !m.offsets.isPending(k) && m.expired(o, max(since, m.offsets.read[topic]))
 }
 
 // expired reports whether an offset is too old. Its time counts from sinceMs at the earliest.

@@ -12,6 +12,7 @@
 //   - streams.go, streams_target.go, streams_reconcile.go: applications of Kafka Streams, whose
 //     tasks the coordinator assigns (KIP-1071)
 //   - offsets.go: committed offsets, of groups of any type
+//   - expire.go, unread.go: when offsets expire
 //   - packed.go: groups without members, in little memory
 //   - sweep.go: changes of many groups, in little memory
 //   - admission.go, charges.go, footprint.go: the limits on the memory of groups
@@ -70,7 +71,7 @@ type Op struct {
 func (op Op) Writes() bool {
 	switch req := op.Request.(type) {
 	case *kmsg.OffsetCommitRequest, *ConditionalCommit, *TxnOffsetCommit, EndTxn, *kmsg.OffsetDeleteRequest, *kmsg.DeleteGroupsRequest,
-		*kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
+		*kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest, LogRanges:
 		return true
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return req.MemberEpoch <= 0
@@ -107,6 +108,7 @@ type Machine struct {
 	pending       list.List // of pendingMember, oldest first
 	pendingBytes  int       // that they take
 	offsets       offsets
+	kept          []keptGroup // the oldest first
 	charges       charges
 	joining       map[*TxnOffsetCommit]*joining // commits that wait for the coordinator of their transaction
 }
@@ -126,7 +128,7 @@ func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Mach
 // Step implements [runner.Machine]. Requests are JoinGroup, SyncGroup, Heartbeat, LeaveGroup,
 // OffsetCommit, OffsetFetch, OffsetDelete, DescribeGroups, DeleteGroups, ListGroups,
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe, each answered with its kmsg.Response, and
-// [ConditionalCommit], [TxnOffsetCommit], [Joined], [EndTxn], [Matched] and [Survey].
+// [ConditionalCommit], [TxnOffsetCommit], [Joined], [EndTxn], [Matched], [LogRanges] and [Survey].
 //
 // Share groups add ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets,
 // DeleteShareGroupOffsets, [ShareStateChanged] and [SharePartitions].
@@ -197,6 +199,9 @@ func (m *Machine) Step(now time.Time, t runner.Ticket, op Op) runner.Output {
 	case Created:
 		m.reply(nil)
 		m.created(req)
+	case LogRanges:
+		m.reply(nil)
+		m.expire(req)
 	case Survey:
 		m.reply(m.survey())
 	default:
@@ -219,7 +224,9 @@ func (m *Machine) Tick(now time.Time) runner.Output {
 		if !m.writable {
 			m.timers.Set(t, now.Add(runner.PutOff))
 		} else if t.kind == expiryTimer {
-			m.expire()
+			m.expire(nil)
+		} else if t.kind == scarcityTimer {
+			m.evictKept()
 		} else if g := m.group(t.group); g != nil {
 			g.fire(t)
 		}

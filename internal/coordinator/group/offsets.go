@@ -39,7 +39,7 @@ type offsets struct {
 	// open are the producers that have pending offsets, by group and partition.
 	open   map[string]map[offsetKey]map[int64]struct{}
 	fences map[int64]*fence // by producer id
-	// read says when a member last read a topic, in ms, as far as expireOffsets has seen. A machine
+	// read says when a member last read a topic, in ms, as far as isDue has seen. A machine
 	// that loads the log takes it that the members of a group have read all its topics.
 	read map[groupTopic]int64
 }

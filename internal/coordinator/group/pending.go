@@ -78,7 +78,7 @@ func (g *classicGroup) removePending(id string) {
 func (g *classicGroup) pendingExpired(id string) {
 	g.removePending(id)
 	g.maybeCompleteJoin()
-	if g.m.expireOffsets(g.id, g) {
+	if len(g.m.offsets.keys(g.id)) == 0 && g.isUnused() {
 		g.delete()
 	}
 }

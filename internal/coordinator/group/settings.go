@@ -18,6 +18,7 @@ type settings struct {
 	OffsetMetadataMaxBytes        int           // offset.metadata.max.bytes
 	OffsetsRetention              time.Duration // offsets.retention.minutes
 	OffsetsRetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
+	KeepsUnreadOffsets            bool          // offsets.retention.minutes is not set
 
 	ShareMaxSize int // group.share.max.size, members
 
@@ -64,6 +65,7 @@ func newSettings(c *config.Config) *settings {
 		OffsetMetadataMaxBytes:        c.Int("offset.metadata.max.bytes"),
 		OffsetsRetention:              c.Duration("offsets.retention.minutes"),
 		OffsetsRetentionCheckInterval: c.Duration("offsets.retention.check.interval.ms"),
+		KeepsUnreadOffsets:            !c.IsSet("offsets.retention.minutes"),
 
 		ShareMaxSize: c.Int("group.share.max.size"),
 

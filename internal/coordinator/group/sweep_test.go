@@ -27,7 +27,14 @@ func TestSweepsAreBounded(t *testing.T) {
 			return w.machine.SetImage(w.now, w.image, []runner.DeletedTopic{{ID: w.ofTopic["t"], Name: "t"}})
 		}},
 		{"expiry", groups * (partitions + 1), 0, func(w *limitedWorld) runner.Output {
-			return w.machine.Tick(w.now.Add(8 * 24 * time.Hour))
+			w.now = w.now.Add(8 * 24 * time.Hour)
+			out := w.machine.Tick(w.now)
+			for out.Rest != nil {
+				out = out.Rest()
+			}
+			out = w.machine.Step(w.now, 0, Op{Request: w.rangesOf(out.Tasks[0].(MeasureLogs))})
+			out.Answers = nil
+			return out
 		}},
 		{"deleted groups", groups * (partitions + 1), 1, func(w *limitedWorld) runner.Output {
 			return w.machine.Step(w.now, 1, Op{Request: &kmsg.DeleteGroupsRequest{Groups: ids}})

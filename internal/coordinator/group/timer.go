@@ -11,7 +11,9 @@ const (
 	syncTimer   // SyncGroup of a classic member
 	joinTimer   // JoinGroup of a classic member of a consumer group
 	gatherTimer // more members of a streams group that was empty
-	expiryTimer // the next look for expired offsets; the only timer without a group
+	// These timers have no group.
+	expiryTimer   // the next look for expired offsets
+	scarcityTimer // the next look whether kept groups have to go
 )
 
 // A timer is named by its kind, its group, and the member if it is one member's.

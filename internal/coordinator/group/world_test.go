@@ -36,6 +36,9 @@ type world struct {
 	started  map[runner.Ticket]kmsg.Request
 	topics   map[string]int32 // partitions by topic
 	ofTopic  map[string]uuid.UUID
+	ranges   map[string]LogRange // by partition, such as t-0; the others are empty
+	offline  bool                // no leader responds
+	evicted  []string            // groups, as they were reported
 }
 
 // A tester is a *testing.T or a *rapid.T.
@@ -119,13 +122,33 @@ func (w *world) do(req kmsg.Request, client string) (runner.Ticket, []runner.Ans
 	return w.tickets, answers
 }
 
+// rangesOf returns the ranges of the partitions that have a leader.
+func (w *world) rangesOf(partitions MeasureLogs) LogRanges {
+	logs := LogRanges{}
+	for at := range partitions {
+		if !w.offline {
+			logs[at] = w.ranges[at.String()]
+		}
+	}
+	return logs
+}
+
 // take keeps the records of an output in the log, encoded and decoded again, and has regular
-// expressions matched.
+// expressions matched and logs measured.
 func (w *world) take(out runner.Output) []runner.Answer {
 	defer func() {
 		for _, t := range out.Tasks {
-			if t, ok := t.(*MatchTopics); ok {
-				out := w.machine.Step(w.now, 0, Op{Request: t.Run(nil)})
+			var result any
+			switch t := t.(type) {
+			case *MatchTopics:
+				result = t.Run(nil)
+			case MeasureLogs:
+				result = w.rangesOf(t)
+			case ReportEvicted:
+				w.evicted = append(w.evicted, t.Groups...)
+			}
+			if result != nil {
+				out := w.machine.Step(w.now, 0, Op{Request: result})
 				out.Answers = nil
 				w.take(out)
 			}
