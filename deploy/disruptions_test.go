@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,7 +27,7 @@ import (
 const noticeable = 2 * time.Second
 
 // lastRelease is the version that TestClusterUpgrade begins with.
-const lastRelease = "0.11.0"
+const lastRelease = "0.12.0"
 
 var runs = flag.Int("runs", 1, "how often each planned disruption is repeated")
 
@@ -51,15 +50,11 @@ func TestClusterUpgrade(t *testing.T) {
 		c.awaitReady()
 		c.createTopic()
 		w := newWriters(c)
-		// A broker of 0.11.0 closes its connections as soon as its partitions have new leaders. If
-		// franz-go then dials its address, it waits for its dial timeout.
-		w.extra = map[string]time.Duration{"franz-go": 10 * time.Second}
 		for run := range *runs {
 			if run > 0 {
 				c.helm("rollback", "ottla", "1")
 				c.awaitReady()
 			}
-			c.awaitNames() // the released chart does not wait for them
 			w.startInside()
 			w.within(noticeable, "all pods get this release", func() { c.upgrade("image=ottla:" + ottla.Version) })
 			w.stop()
@@ -141,24 +136,6 @@ func withLastRelease(t *testing.T, s *sandbox.Setup) {
 	}
 	s.Share("released.tar", filepath.Join(source, "ottla.tar"))
 	s.Share("released chart", filepath.Join(source, "deploy/helm/ottla"))
-}
-
-// awaitNames waits until DNS has the present address of each node, and the cluster is healthy.
-func (c *cluster) awaitNames() {
-	c.t.Helper()
-	for _, name := range strings.Fields(c.kubectl("get", "pods", "--output=jsonpath={.items[*].metadata.name}")) {
-		want := c.pod(name).Status.PodIP
-		await(c.t, "DNS has the address of "+name, func() error {
-			if got, err := net.LookupHost(name + ".ottla-nodes.default.svc"); !slices.Equal(got, []string{want}) {
-				return errors.Join(fmt.Errorf("it has %v, not %s", got, want), err)
-			}
-			return nil
-		})
-	}
-	await(c.t, "the cluster is healthy", func() error {
-		_, err := c.tryKubectl(nil, "exec", "ottla-broker-0", "--", "ottla", "cluster", "health")
-		return err
-	})
 }
 
 // checkDrainWaits shows that the disruption budget keeps the controller of a node, for now.

@@ -31,10 +31,9 @@ const (
 // writers produce to a topic. Their clients have the default settings, and so acks=all.
 type writers struct {
 	*cluster
-	access  []kgo.Opt                // how franz-go connects and authenticates
-	pace    atomic.Int64             // nanoseconds from one record of a franz-go producer to the next
-	extra   map[string]time.Duration // by kind of client: by how much it may exceed each limit
-	started int32                    // how many producers have been started
+	access  []kgo.Opt    // how franz-go connects and authenticates
+	pace    atomic.Int64 // nanoseconds from one record of a franz-go producer to the next
+	started int32        // how many producers have been started
 	cancel  context.CancelFunc
 	all     sync.WaitGroup
 
@@ -114,7 +113,7 @@ func (w *writers) within(limit time.Duration, what string, disrupt func()) {
 	longest := w.takeLongest()
 	w.t.Logf("%s: took %v; the longest wait of a write: %v", what, time.Since(began).Round(time.Second), longest)
 	for client, wait := range longest {
-		if limit := limit + w.extra[client]; wait >= limit {
+		if wait >= limit {
 			w.t.Errorf("%s: a write of %s waited %v, want less than %v", what, client, wait, limit)
 		}
 	}

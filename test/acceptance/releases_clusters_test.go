@@ -35,6 +35,7 @@ var clusterIncidents = []incident{
 	}},
 	{"table-stores", []string{"data-tables/ottla/beside-*", "lake/ottla/shared-*", "lake/ottla-table-clusters/*"},
 		writeTableStores, checks{"both tables continue": checkTableStores}},
+	{"table-rebuilds", nil, writeRebuilds, checks{"both tables continue": checkRebuilds}},
 	{"owners", nil, writeOwners, checks{"memory counts for the creator": checkOwners}},
 	{"audit-trail", []string{"data/ottla-audit"}, writeAuditTrail, checks{"the entries stay": checkAuditTrail}},
 }

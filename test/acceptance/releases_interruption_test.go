@@ -109,6 +109,7 @@ func writeMove(t *testing.T, s site) {
 		Dir: s.path("disk2"), Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}},
 	}}})
 	n.awaitKill(t)
+	s.lose(t, "data/ottla-audit") // its entry of the move has a path of this machine
 }
 
 func checkMoved(t *testing.T, s site) {

@@ -193,3 +193,39 @@ func checkTableStores(t *testing.T, s site) {
 		}
 	}
 }
+
+// rebuiltTable was rebuilt after its first record had been trimmed. rebuildingTable is in a
+// rebuild, whose branch has one row.
+var (
+	rebuiltTable    = tableHistory{"rebuilt", "last-value", []string{"a=x", "b=y", "c=w"}, []string{"d=z", "c"}, rows.RawColumn, "0:x 1:y 2:w", "1:y 3:z"}
+	rebuildingTable = tableHistory{"rebuilding", "debezium", []string{debeziumChange("c", 1, "x"), debeziumChange("c", 2, "y")},
+		[]string{debeziumChange("c", 3, "z")}, "v", "0:x 1:y", "2:w 3:z"}
+)
+
+func writeRebuilds(t *testing.T, s site) {
+	n := s.with("ottla.table.store.url=file://ROOT/lake").start(t)
+	rebuiltTable.write(t, n)
+	n.run(t, "topic", "trim", rebuiltTable.name, "--offset", "1", "--yes")
+	n.run(t, "table", "rebuild", rebuiltTable.name, "--yes")
+	rebuiltTable.awaitRows(t, n, "1:y 2:w")
+
+	rebuildingTable.write(t, n)
+	n.run(t, "table", "rebuild", rebuildingTable.name, "--yes")
+	produceHourly(dial(t, n.address), rebuildingTable.name, debeziumChange("r", 1, "w"))
+	await(t, "true", func() string {
+		current := strings.TrimPrefix(rebuildingTable.describe(t, n).MetadataLocation, "file://"+portableRoot)
+		return words(strings.Contains(readText(t, s.path(current)), `"ottla-rebuild"`))
+	})
+	n.kill()
+}
+
+func checkRebuilds(t *testing.T, s site) {
+	skipWithoutPortableRoot(t)
+	n := s.start(t)
+	rebuiltTable.produceLater(t, n)
+	rebuildingTable.produceLater(t, n)
+	rebuiltTable.awaitRows(t, n, rebuiltTable.laterRows)
+	rebuildingTable.awaitRows(t, n, rebuildingTable.firstRows)
+	n.run(t, "table", "rebuild", rebuildingTable.name, "--finish", "--yes")
+	rebuildingTable.awaitRows(t, n, rebuildingTable.laterRows)
+}

@@ -31,8 +31,8 @@ import (
 // upgradeFrom is the release that TestRollingUpgrade begins with: the last one. upgradeFromLevel is
 // its highest level of ottla.version, which may be today's too.
 const (
-	upgradeFrom                            = "0.11.0"
-	upgradeFromLevel protocol.OttlaVersion = 2
+	upgradeFrom                            = "0.12.0"
+	upgradeFromLevel protocol.OttlaVersion = 3
 )
 
 // beforeJournal is the last release that knows neither the journal nor snapshots of
