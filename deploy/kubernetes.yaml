@@ -1,4 +1,40 @@
 ---
+# Source: ottla/templates/networkpolicy.yaml
+# Who may connect to the nodes. Policies add up, so one of your own can open further ports.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: ottla
+  labels:
+    app.kubernetes.io/name: ottla
+    app.kubernetes.io/instance: ottla
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: ottla
+      app.kubernetes.io/instance: ottla
+  policyTypes: [Ingress]
+  ingress:
+  # The nodes. No other pod reaches the controllers.
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: ottla
+          app.kubernetes.io/instance: ottla
+    ports:
+    - port: 9092
+    - port: 9093
+  # Clients.
+  - ports:
+    - port: 9092
+    from:
+    - podSelector: {} # this namespace
+  # Probes, Prometheus, an autoscaler and an Ingress come from anywhere. Without authentication, the
+  # console shows other machines no records, and lets them change nothing.
+  - ports:
+    - port: 9644
+    - port: 9645
+---
 # Source: ottla/templates/brokers.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -82,7 +82,7 @@ func TestSettings(t *testing.T) {
 		{"autoscaler", set(`config.log\.segment\.bytes=1073741824`, "autoscale.by=hpa"), ""},
 		{"TLS alone", set("tls.secret=a"), ""},
 		{"the manual's values", documentedValues(t), "kafka-2.example.com:9094"},
-		{"node ports", set("external.type=NodePort"), "192.0.2.1:30103"},
+		{"node ports", set("external.type=NodePort", "external.allowUnauthenticated=true"), "192.0.2.1:30103"},
 		{"listed hosts", set("external.type=NodePort", "external.nodePort=31000", "external.hosts={a,b,c}", "tls.secret=a", "auth.secret=b", "auth.acls=false"), "c:31003"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -177,6 +177,8 @@ func TestValuesRefused(t *testing.T) {
 		"tls.trustBundle=a":                                  "tls.trustBundle needs tls.secret",
 		"console.host=a":                                     "console.host needs auth.secret",
 		"tls.secret=a,auth.secret=b,console.host=a":          "needs console.trustedProxies",
+		"external.type=NodePort":                             "external.type needs auth.secret",
+		"external.type=NodePort,tls.secret=a":                "external.type needs auth.secret",
 		"tls.secretName=a":                                   "secretName",
 		"external.type=LoadBalancer,external.host=kafka":     "set external.host to a name with $(ORDINAL)",
 		"external.host=a,external.hosts={a,b,c}":             "remove one",

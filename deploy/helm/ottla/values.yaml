@@ -45,9 +45,18 @@ auth:
   acls: true # with auth.secret: deny all that no ACL allows
   superUsers: [] # besides admin, such as User:alice
 
+# A NetworkPolicy. Only the nodes reach the controllers. Without auth.secret, only this namespace reaches
+# the brokers and the schema registry. Ports of your own, such as a sidecar's, need a policy of your own.
+networkPolicy:
+  enabled: true
+  # The clients besides this namespace, also with auth.secret, such as
+  #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}}
+  clients: []
+
 # Access from outside Kubernetes: a Service for each broker, and one to bootstrap from.
 external:
   type: "" # NodePort, LoadBalancer, or TLSRoute: through a Gateway, which needs tls.secret
+  allowUnauthenticated: false # true allows a type without auth.secret: all who reach the port have full access
   # The host that a broker advertises. $(ORDINAL) is its number, $(NODE) the name of its machine, and
   # $(HOST_IP) that machine's address, which is the default for NodePort.
   host: ""

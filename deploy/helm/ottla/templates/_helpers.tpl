@@ -16,6 +16,15 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ if (.Values.auth).secret }}SASL_SSL{{ else if (.Values.tls).secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{- /* Not empty if a listener authenticates its clients, by SASL or by certificates. It takes root, and
+       listener: its name in lower case. */ -}}
+{{- define "ottla.authenticates" -}}
+{{- $values := .root.Values }}
+{{- $config := $values.config | default dict }}
+{{- $certificates := get $config (printf "listener.name.%s.ssl.client.auth" .listener) | default (get $config "ssl.client.auth") }}
+{{- if or ($values.auth).secret (and ($values.tls).secret (eq (toString $certificates) "required")) }}true{{ end }}
+{{- end }}
+
 {{- /* The largest number of brokers that there can be. */ -}}
 {{- define "ottla.maxBrokers" -}}
 {{ if .Values.autoscale.by }}{{ max .Values.autoscale.max .Values.brokers.count }}{{ else }}{{ .Values.brokers.count }}{{ end }}

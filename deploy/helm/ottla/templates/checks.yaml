@@ -46,3 +46,7 @@
 {{- $hosts = append $hosts $host }}
 {{- end }}
 {{- end }}
+
+{{- if and $external.type (not $external.allowUnauthenticated) (not (include "ottla.authenticates" (dict "root" . "listener" "external"))) }}
+{{- fail "external.type needs auth.secret: without it everybody who reaches the port can read and delete everything. To accept that, set external.allowUnauthenticated=true" }}
+{{- end }}
