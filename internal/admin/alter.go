@@ -57,8 +57,8 @@ func (c *Cluster) Alter(ctx context.Context, r Resource, values map[string]strin
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		c.Name, c.Value, c.Op = key, value, op
 		rr.Configs = append(rr.Configs, c)
-		if k := config.Find(r.Kind, key); value != nil && k != nil && k.Sensitive() { // the output may end in a log
-			value = kmsg.StringPtr("****")
+		if value != nil && r.Kind == kmsg.ConfigResourceTypeBroker { // the output may end in a log
+			value = new(config.Shown(key, *value))
 		}
 		changes = append(changes, Change{r.String(), key, before[key], value, dryRun})
 	}

@@ -189,7 +189,7 @@ func TestBackupAndRestore(t *testing.T) {
 	n.expect("", "group describe billing", cli.ExitDone, `^orders +0 +100 `)
 
 	// Without ACLs everybody has all permissions, but still no credentials.
-	open := startSecured(t, "file://"+t.TempDir(), "third", map[string]string{"authorizer.class.name": "", "super.users": "User:other"})
+	open := startSecured(t, "file://"+t.TempDir(), "third", map[string]string{"authorizer.class.name": "", "super.users": "User:other", "ottla.security.accepted.risks": "no-acls"})
 	open.expect("", "backup -", cli.ExitForbidden, "User:admin is not in super.users")
 	open.expect("", "restore "+file+" --skip records --yes", cli.ExitFailed, "authorization is disabled")
 }

@@ -235,10 +235,12 @@ func framed(decode func([]byte) (records.Message, int16, error)) func(key, value
 // withoutSecrets returns the value of a record that has one. Of a mirror's client properties it
 // keeps the keys.
 func withoutSecrets(c *records.ConfigRecord) string {
-	const hidden = "****"
+	const hidden = config.Hidden
 	if !metadata.HasMirrorSecrets(c) {
-		if config.IsSecret(c.Name) {
-			return hidden
+		// The broker -1 has ottla's own records, which are no settings.
+		resource := metadata.Resource{Type: metadata.ResourceType(c.ResourceType), Name: c.ResourceName}
+		if resource.Type == metadata.BrokerConfig && resource != metadata.BrokerResource(-1) {
+			return config.Shown(c.Name, *c.Value)
 		}
 		return *c.Value
 	}

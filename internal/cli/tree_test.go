@@ -283,7 +283,7 @@ func TestConfigCommands(t *testing.T) {
 	want := `KEY               VALUE  VERDICT  WHY
 num.io.threads    9      ignored  requests run on their connection's goroutine
 num.partitions    3      used
-num.partitons     4      unknown  is not a known key; did you mean num.partitions?
+num.partitons     ****   unknown  is not a known key; did you mean num.partitions?
 ssl.key.password  ****   used
 `
 	if diff := cmp.Diff(want, stdout); code != 0 || diff != "" {
@@ -293,7 +293,7 @@ ssl.key.password  ****   used
 		t.Errorf("stderr %q", stderr)
 	}
 	code, stdout, _ = run(t, "", "config", "show", file, "--no-env", "--set", "num.partitions=5")
-	if code != 0 || stdout != "num.io.threads=9\nnum.partitions=5\nnum.partitons=4\nssl.key.password=****\n" {
+	if code != 0 || stdout != "num.io.threads=9\nnum.partitions=5\nnum.partitons=****\nssl.key.password=****\n" {
 		t.Errorf("code %d, %q", code, stdout)
 	}
 	write("process.roles=controller\nnode.id=7\nlisteners=CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n" +

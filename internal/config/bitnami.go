@@ -20,6 +20,9 @@ import (
 
 const bitnamiPrefix = "KAFKA_CFG_"
 
+// bitnamiDefaults is the origin of the settings that no variable has asked for.
+const bitnamiDefaults = "the defaults of Bitnami's image"
+
 // bitnamiEnv matches the image's variables that are no keys. All may have the suffix _FILE, and
 // then name the file with the value.
 var bitnamiEnv = regexp.MustCompile(`^(KAFKA_(CLIENT_(USERS|PASSWORDS|LISTENER_NAME|SASL_MECHANISM)|(BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|` +
@@ -98,7 +101,7 @@ func (b bitnami) fill(key, text, variable string) {
 	if _, set := b.raw[key]; set || text == "" {
 		return
 	}
-	from := "the defaults of Bitnami's image"
+	from := bitnamiDefaults
 	if b.vars[variable] != "" {
 		from = fromEnv + variable
 	}

@@ -56,7 +56,7 @@ func Check(s Sources) (*Report, error) {
 		}
 	}
 	if len(errs) == 0 {
-		for _, w := range slices.Concat(c.listenerWarnings(), c.idleACLKeys()) {
+		for _, w := range c.listenerWarnings() {
 			if why, ignored := strings.CutPrefix(w.Message, "is ignored: "); ignored {
 				wrong[w.Key] = Finding{Verdict: "ignored", Why: why}
 			} else {
@@ -75,7 +75,7 @@ func Check(s Sources) (*Report, error) {
 }
 
 func finding(name string, r rawSetting) Finding {
-	f := Finding{Key: name, Value: r.text, From: r.origin.From}
+	f := Finding{Key: name, Value: Shown(name, r.text), From: r.origin.From}
 	k, known := Lookup(name)
 	switch {
 	case known:
@@ -99,24 +99,7 @@ func finding(name string, r rawSetting) Finding {
 			f.Verdict, f.Why = "ignored", why
 		}
 	}
-	if IsSecret(name) {
-		f.Value = "****"
-	}
 	return f
-}
-
-// IsSecret reports whether the value of a broker key must not be shown. Keys of type PASSWORD are
-// secret, and so are unknown keys whose name sounds like it.
-func IsSecret(name string) bool {
-	if k, known := Lookup(name); known {
-		return k.Sensitive()
-	}
-	for _, word := range []string{"password", "secret", "token", "credential", "jaas"} {
-		if strings.Contains(strings.ToLower(name), word) {
-			return true
-		}
-	}
-	return false
 }
 
 // A Line is an effective value, as `ottla config show` prints it.
@@ -133,8 +116,8 @@ func (c *Config) Show() []Line {
 	var out []Line
 	add := func(name string, s setting) {
 		l := Line{Key: name, Value: s.text, Origin: s.origin.From, Set: s.origin.Source != kmsg.ConfigSourceDefaultConfig}
-		if IsSecret(name) && s.text != "" {
-			l.Value = "****"
+		if s.text != "" {
+			l.Value = Shown(name, s.text)
 		}
 		out = append(out, l)
 	}

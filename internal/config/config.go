@@ -28,7 +28,7 @@ type Sources struct {
 	Env        []string          // as os.Environ returns it, or nil
 	Set        []string          // "key=value", from the command line
 
-	root string // where the directories of Bitnami's image are; empty except in tests
+	root string // where the directories of other images are; empty except in tests
 }
 
 // An Origin says where a value was set.
@@ -144,6 +144,9 @@ func build(in *input) (*Config, []error) {
 	}
 	if errs = c.derive(); len(errs) == 0 {
 		errs = c.crossCheck()
+		for _, refusal := range c.unacceptedRisks() {
+			errs = append(errs, refusal)
+		}
 	}
 	errs = c.refusals(append(c.ineffectiveProtection(), errs...))
 	c.topic = c.deriveTopic(nil)
@@ -218,7 +221,7 @@ func (c *Config) warn() {
 		k := &brokerTable.keys[i]
 		c.warnOfState(k, k.Name, c.settings[k.Name])
 	}
-	c.warnings = slices.Concat(c.warnings, c.listenerWarnings(), c.idleACLKeys())
+	c.warnings = append(c.warnings, c.listenerWarnings()...)
 }
 
 // warnOfState warns if a setting has no effect, unless its value is the default. name is
@@ -243,7 +246,7 @@ func (c *Config) refusals(others []error) []error {
 		if s.null || !k.refuses(name, s.text) {
 			return
 		}
-		errs = append(errs, &RefusedError{Key: name, Value: shown(name, s.text), Why: k.Why, Origin: s.origin})
+		errs = append(errs, &RefusedError{Key: name, Value: Shown(name, s.text), Why: k.Why, Origin: s.origin})
 	}
 	for i := range brokerTable.keys {
 		k := &brokerTable.keys[i]

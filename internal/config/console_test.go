@@ -6,7 +6,7 @@ import (
 )
 
 func TestConsoleSettings(t *testing.T) {
-	complete := " oidc.client.id=console session.secret=" + strings.Repeat("s", minSessionSecret)
+	complete := " oidc.client.id=console oidc.allowed.domains=example.test session.secret=" + strings.Repeat("s", minSessionSecret)
 	for settings, want := range map[string]string{
 		"hosts=kafka.example.test trusted.proxies=10.0.0.0/8,::1":                         "",
 		"oidc.issuer=https://id.example.test/realm" + complete:                            "",

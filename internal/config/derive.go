@@ -248,7 +248,7 @@ func (c *Config) defaultsOfLoneNode() {
 
 // problem returns an error about a key whose value does not fit other keys.
 func (c *Config) problem(key, sentence string) *InvalidError {
-	return &InvalidError{Key: key, Value: shown(key, c.String(key)), Problem: sentence, Origin: c.Origin(key), bare: true}
+	return &InvalidError{Key: key, Value: Shown(key, c.String(key)), Problem: sentence, Origin: c.Origin(key), bare: true}
 }
 
 func parseVoters(list []string) ([]Voter, error) {

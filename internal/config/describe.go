@@ -3,6 +3,7 @@ package config
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -52,10 +53,14 @@ func synonym(name string, text *string, source kmsg.ConfigSource) EntrySynonym {
 	return s
 }
 
-// shown returns the value for a client: null if there is none or it is secret.
+// shown returns the value for a client: null if there is none or it is secret. A URL comes without
+// its credentials.
 func (v value) shown(k *Key) *string {
 	if v.null || k == nil || k.Sensitive() {
 		return nil
+	}
+	if k.Type == String && strings.Contains(v.text, "://") {
+		return new(withoutURLSecrets(v.text))
 	}
 	return &v.text
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// clientEnv has the variables with prefix OTTLA_ that the command line reads, and the one that
-// `ottla cluster restart` gives to its command. They set no key.
-var clientEnv = []string{"OTTLA_BOOTSTRAP_SERVER", "OTTLA_COMMAND_CONFIG", "OTTLA_PROFILE", "OTTLA_HOST"}
+// clientEnv has the variables with prefix OTTLA_ that the command line reads, the one that
+// `ottla cluster restart` gives to its command, and that of the image. They set no key.
+var clientEnv = []string{"OTTLA_BOOTSTRAP_SERVER", "OTTLA_COMMAND_CONFIG", "OTTLA_PROFILE", "OTTLA_HOST", imageVariable}
 
 // imageEnv has the variables with prefix KAFKA_ that are for the scripts in Apache's image and not
 // for the broker. Source: the image's README, docker/examples.

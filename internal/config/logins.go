@@ -110,6 +110,9 @@ func (c *Config) CheckLogin(listener, mechanism string) (err error) {
 	if err := checkMechanism(mechanism); err != nil {
 		return err
 	}
+	if refusals := c.unaccepted(c.unsignedTokens(listener)); mechanism == "OAUTHBEARER" && len(refusals) > 0 {
+		return fmt.Errorf("%s; %s", refusals[0].Why, refusals[0].Advice)
+	}
 	c.checkLogin(func(ok bool, _, sentence string, advice ...string) {
 		if !ok {
 			err = errors.Join(err, errors.New(strings.Join(append([]string{sentence}, advice...), "; ")))

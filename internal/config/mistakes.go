@@ -47,7 +47,7 @@ func (c *Config) ineffectiveProtection() (errs []error) {
 	for _, name := range slices.Sorted(maps.Keys(c.others)) {
 		s := c.others[name]
 		refuse := func(why, advice string) {
-			errs = append(errs, &RefusedError{Key: name, Value: shown(name, s.text), Why: why, Advice: advice, Origin: s.origin})
+			errs = append(errs, &RefusedError{Key: name, Value: Shown(name, s.text), Why: why, Advice: advice, Origin: s.origin})
 		}
 		k, known := Lookup(name)
 		if !known {
@@ -69,14 +69,6 @@ func (c *Config) ineffectiveProtection() (errs []error) {
 		}
 	}
 	return errs
-}
-
-// shown returns a value as messages may repeat it.
-func shown(name, text string) string {
-	if IsSecret(name) {
-		return "****"
-	}
-	return text
 }
 
 // zooKeeperRefusal returns an error if the settings are those of a broker that uses ZooKeeper. It
@@ -115,16 +107,4 @@ func (in *input) warnOfPaths() {
 			in.warn(name, fmt.Sprintf("the comment is part of the path %q; give it a line of its own", r.text), r.origin.From)
 		}
 	}
-}
-
-// idleACLKeys returns a warning for each key that restricts nothing, because there is no
-// authorizer.
-func (c *Config) idleACLKeys() (out []Warning) {
-	for i := range authorizerKeys {
-		name := authorizerKeys[i].Name
-		if c.IsSet(name) && c.String(name) != "true" && c.String(name) != "" && c.String("authorizer.class.name") == "" {
-			out = append(out, Warning{name, "restricts nothing: every client has full access, because authorizer.class.name is not set", c.Origin(name)})
-		}
-	}
-	return out
 }

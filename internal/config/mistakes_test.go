@@ -14,7 +14,7 @@ func TestMisspeltCriticalKeys(t *testing.T) {
 		"num.partitons":                   "", "node.ip": "", "retention.ms": "", "log4j.dir": "", "logs": "", "data.dir": "",
 	} {
 		if want != "" {
-			want = name + "=1 prevents startup: the key is unknown, and would be ignored; write " + want + ","
+			want = name + "=**** prevents startup: the key is unknown, and would be ignored; write " + want + ","
 		}
 		_, err := Parse(Sources{Set: []string{name + "=1"}})
 		wantError(t, name, err, want)
@@ -36,7 +36,6 @@ func TestCheckWarnsOfMistakes(t *testing.T) {
 		"log.dirs=/a, ~/kafka":            "log.dirs: ~ and $ are not expanded",
 		"metadata.log.dir=$HOME/m":        "metadata.log.dir: ~ and $ are not expanded",
 		"log.dirs=/data   # the big disk": "log.dirs: the comment is part of the path",
-		"super.users=User:admin":          "authorizer.class.name is not set",
 		"log.dirs=/a#b,/c~d,/it's here":   "",
 	} {
 		s := Sources{File: writeFile(t, t.TempDir(), "server.properties", text)}

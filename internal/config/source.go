@@ -60,6 +60,9 @@ func (s Sources) read() (*input, error) {
 	if err := s.addBitnami(in, variables(env)); err != nil {
 		return nil, err
 	}
+	if err := s.checkKafkaVolume(in, env); err != nil {
+		return nil, err
+	}
 	if err := resolve(in.raw, env); err != nil {
 		return nil, err
 	}

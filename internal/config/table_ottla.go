@@ -173,6 +173,10 @@ var ottlaKeys = []Key{
 	{Name: "ottla.schema.registry.register.operation", Type: String, Default: to("Write"), Rule: oneOfFold("Write", "Alter"), State: Honoured,
 		Doc: "ACL operation on a subject's topic that a new schema version needs. With Alter, producers can use only registered schemas. " +
 			"Set the same on every broker."},
+	{Name: acceptedRisks, Type: List, Default: to(""), State: Honoured,
+		Rule: distinct(riskUnsignedTokens, riskSystemCAs, riskIgnoredClientAuth, riskNoACLs, riskAnyConsoleAccount),
+		Doc: "Risks with which the node may start. Without its entry here, a security setting that would not protect refuses the start, " +
+			"such as OAUTHBEARER without signing keys, or super.users without an authorizer."},
 	{Name: "ottla.shutdown.linger.ms", Type: Int, Default: to("0"), Rule: atLeast(0), State: Honoured,
 		Doc: "Time for which a broker keeps directing clients to the new leaders after its controlled shutdown, in milliseconds. Set it to " +
 			"some seconds if connections to a stopped broker hang instead of being refused, as on Kubernetes."},

@@ -18,7 +18,7 @@ var securityKeys = []Key{
 	{Name: "connection.failed.authentication.delay.ms", Type: Int, Default: to("100"), Rule: atLeast(0), State: Honoured,
 		Doc: "Delay before a connection that failed to authenticate is closed, in milliseconds."},
 	{Name: "connections.max.reauth.ms", Type: Long, Default: to("0"), State: Honoured,
-		Doc: "Maximum lifetime of a SASL session before the client must re-authenticate, in milliseconds; 0 means no limit."},
+		Doc: "Maximum lifetime of a SASL session before the client must re-authenticate, in milliseconds. With 0, only the expiry of its token limits it."},
 	{Name: "delegation.token.expiry.check.interval.ms", Type: Long, Default: to("3600000"), Rule: atLeast(1), State: Honoured,
 		Doc: "Interval between checks for expired delegation tokens, in milliseconds."},
 	{Name: "delegation.token.expiry.time.ms", Type: Long, Default: to("86400000"), Rule: atLeast(1), State: Honoured,

@@ -62,10 +62,11 @@ func (c *Config) TLS(listener string) map[string]string {
 	return out
 }
 
-// listenerWarnings finds the keys that seem to protect a listener, and do not. A listener that only
-// listener.security.protocol.map names is no mistake: nodes of both roles may share a file.
+// listenerWarnings finds the keys that have no effect at a listener. A listener that only
+// listener.security.protocol.map names is no mistake: nodes of both roles may share a file. A key
+// that demands protection is also refused; see [Config.ignoredClientAuth].
 func (c *Config) listenerWarnings() (out []Warning) {
-	const key = "ssl.client.auth"
+	const key = clientAuthKey
 	for _, name := range slices.Sorted(maps.Keys(c.others)) {
 		k, known := Lookup(name)
 		if !known {

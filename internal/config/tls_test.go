@@ -13,7 +13,7 @@ import (
 func TestTLSOfListener(t *testing.T) {
 	c := set(t, "process.roles=broker", "controller.quorum.voters=9@c:9093", "controller.listener.names=CONTROLLER",
 		"listener.security.protocol.map=CLIENTS:SSL,BROKERS:SSL,PLAIN:PLAINTEXT,CONTROLLER:SSL,LOGIN:SASL_SSL", "inter.broker.listener.name=BROKERS",
-		"listeners=CLIENTS://:1,BROKERS://:2,PLAIN://:3", "ssl.keystore.location=/all.p12", "ssl.client.auth=required",
+		"listeners=CLIENTS://:1,BROKERS://:2,PLAIN://:3", "ssl.keystore.location=/all.p12", "ssl.truststore.location=/ca.pem", "ssl.client.auth=required",
 		"listener.name.clients.ssl.keystore.location=/clients.p12", "listener.name.clients.ssl.client.auth=none")
 	want := []TLSListener{{"BROKERS", true, true}, {"CONTROLLER", false, true}, {"CLIENTS", true, false}}
 	if diff := cmp.Diff(want, c.TLSListeners()); diff != "" {
@@ -62,6 +62,7 @@ func TestProtectionWithoutEffect(t *testing.T) {
 		"listener.name.elsewhere.ssl.client.auth=required": "",
 	} {
 		all := []string{setting, "listeners=PLAINTEXT://:1,CLIENTS://:2,CONTROLLER://:3", "sasl.enabled.mechanisms=SCRAM-SHA-256",
+			"ssl.truststore.location=/ca.pem", acceptedRisks + "=" + riskIgnoredClientAuth,
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CLIENTS:SASL_SSL,CONTROLLER:SSL,ELSEWHERE:SSL"}
 		if got := set(t, all...).Warnings(); (len(got) == 0) != (want == "") || !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("%s: warnings %v, want %q", setting, got, want)

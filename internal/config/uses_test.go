@@ -57,7 +57,7 @@ var readHere = []string{
 	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, "process.roles",
 	"remote.log.delete.on.disable", "remote.log.storage.manager.impl.prefix",
 	"sasl.jaas.config", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
-	"ottla.console.trusted.proxies",
+	"ottla.console.trusted.proxies", acceptedRisks,
 	"security.inter.broker.protocol", "share.auto.offset.reset",
 	"interval.ms", "match", "metrics", // of a subscription to client metrics
 }

@@ -85,9 +85,9 @@ func (e *InvalidError) Kafka() string {
 
 func (k *Key) invalid(text, problem string) *InvalidError {
 	if k.Sensitive() {
-		text = "****"
+		text = Hidden
 	}
-	e := &InvalidError{Key: k.Name, Value: text, Problem: problem}
+	e := &InvalidError{Key: k.Name, Value: withoutURLSecrets(text), Problem: problem}
 	if k.Rule == nil {
 		e.Allowed = typeNames[k.Type]
 	}

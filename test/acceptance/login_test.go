@@ -30,6 +30,7 @@ func closedProperties() map[string]string {
 		"sasl.mechanism.inter.broker.protocol":                  "PLAIN",
 		"sasl.mechanism.controller.protocol":                    "PLAIN",
 		"sasl.enabled.mechanisms":                               "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+		"ottla.security.accepted.risks":                         "unsigned-tokens",
 		"listener.name.controller.sasl.enabled.mechanisms":      "PLAIN",
 		"listener.name.clients.plain.sasl.jaas.config":          plainLogin,
 		"listener.name.controller.plain.sasl.jaas.config":       plainLogin,

@@ -14,7 +14,7 @@ const user, password = "admin", "admin-secret"
 // loginSettings give each node a listener that asks for a login, and delegation tokens.
 var loginSettings = []string{
 	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LOGIN:SASL_PLAINTEXT",
-	"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+	"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "ottla.security.accepted.risks=unsigned-tokens",
 	`listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_` + user + `="` + password + `";`,
 	"connections.max.reauth.ms=3000",
 	"delegation.token.secret.key=secret",
@@ -25,6 +25,7 @@ var loginSettings = []string{
 var nodesLogIn = []string{
 	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,LOGIN:SASL_PLAINTEXT",
 	"sasl.mechanism.controller.protocol=PLAIN", "listener.name.controller.sasl.enabled.mechanisms=PLAIN", "super.users=User:node",
+	"ottla.security.accepted.risks=unsigned-tokens,no-acls", // only some suites have an authorizer
 	`listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";`,
 }
 

@@ -91,7 +91,8 @@ func imageOf(program string, tag name.Tag) (v1.Image, error) {
 	config.OS, config.Architecture = "linux", built["GOARCH"]
 	config.Config = v1.Config{
 		Entrypoint: []string{"/" + filepath.Base(program)}, Cmd: []string{"serve"},
-		User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", Env: []string{"PATH=/"},
+		User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", Volumes: map[string]struct{}{"/data": {}},
+		Env:    []string{"PATH=/", "OTTLA_IMAGE=true"}, // by the second, ottla refuses to ignore the volume of another image
 		Labels: map[string]string{"org.opencontainers.image.version": tag.TagStr(), "org.opencontainers.image.revision": built["vcs.revision"]},
 	}
 	return mutate.ConfigFile(image, config)

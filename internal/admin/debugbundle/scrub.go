@@ -44,8 +44,7 @@ func scrub(text []byte) []byte {
 // private reports whether the value of a broker's key is not to be shown. Of a key that nobody
 // knows nothing is known about its values.
 func private(key string) bool {
-	k, known := config.Lookup(key)
-	return !known || k.Sensitive() || strings.Contains(key, "sasl.")
+	return config.IsSecret(key) || strings.Contains(key, "sasl.")
 }
 
 // shown returns settings without private values, and without what the documentation says anyway.

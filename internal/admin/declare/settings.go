@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,6 +36,17 @@ func isSecret(kind kmsg.ConfigResourceType, key string) bool {
 	return kind == kmsg.ConfigResourceTypeBroker && config.IsSecret(key)
 }
 
+// needsReference reports whether a file must not have the value of a key itself. Outputs hide all
+// unknown keys, but a file may set those whose name does not sound like a secret.
+func needsReference(key string) bool {
+	if k, known := config.Lookup(key); known {
+		return k.Sensitive()
+	}
+	return secretName.MatchString(key)
+}
+
+var secretName = regexp.MustCompile(`(?i)password|secret|token|credential|jaas`)
+
 func readSettings(kind kmsg.ConfigResourceType, v value) settings {
 	all := settings{}
 	for key, entry := range v.mapping().all() {
@@ -42,7 +54,7 @@ func readSettings(kind kmsg.ConfigResourceType, v value) settings {
 		switch {
 		case config.IsPolicyKey(key):
 			entry.fail("%s is the rule of a topic policy; declare it under policies", key)
-		case isSecret(kind, key):
+		case isSecret(kind, key) && needsReference(key):
 			s.text = readReference(entry)
 		case entry.is(yaml.SequenceNode):
 			s.text = commaSeparated(entry)
@@ -229,8 +241,11 @@ func (p *planner) differingSettings(actual described, declared settings) (set ma
 		case isSet && have == nil && !p.opts.ResetSecrets:
 			p.uncompared++
 		case isSecret(actual.Kind, key):
-			secret, unresolved := p.resolve(want.at, want.text)
-			set[key], err = secret, errors.Join(err, unresolved)
+			set[key] = want.text
+			if needsReference(key) {
+				secret, unresolved := p.resolve(want.at, want.text)
+				set[key], err = secret, errors.Join(err, unresolved)
+			}
 			details = append(details, changed(key, actual.shown(key), hidden))
 		case !isSet || have == nil || !sameValue(actual.Kind, key, *have, want.text):
 			set[key] = want.text

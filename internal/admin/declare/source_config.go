@@ -7,7 +7,6 @@ import (
 
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/clientconfig"
-	"ottla/internal/config"
 	"ottla/internal/protocol"
 )
 
@@ -42,7 +41,7 @@ func readSourceConfig(v value) sourceConfig {
 
 // isSecretProperty reports whether a client property of Java or librdkafka may have a secret.
 func isSecretProperty(key string) bool {
-	return config.IsSecret(key) || strings.Contains(key, "passphrase") || strings.HasSuffix(key, "key.pem") || key == "sasl.oauthbearer.config"
+	return needsReference(key) || strings.Contains(key, "passphrase") || strings.HasSuffix(key, "key.pem") || key == "sasl.oauthbearer.config"
 }
 
 // resolve returns the properties for a broker, with their secrets.

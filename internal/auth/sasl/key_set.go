@@ -82,7 +82,7 @@ func (k *KeySet) verify(ctx context.Context, token *jwt.JSONWebToken) ([]byte, e
 	}
 	after := k.fetch(ctx, before)
 	if payload, err = verifySignature(token, after.keys); errors.Is(err, errNoKey) && after.err != nil {
-		return nil, fmt.Errorf("fetch the keys at %s: %w", k.url, after.err)
+		return nil, fmt.Errorf("fetch the keys at sasl.oauthbearer.jwks.endpoint.url: %w", after.err)
 	}
 	return payload, err
 }

@@ -92,7 +92,7 @@ func newNode(t *testing.T, settings ...string) *Provider {
 	t.Helper()
 	c, err := config.Parse(config.Sources{Set: settings, Properties: map[string]string{
 		"ottla.console.oidc.issuer": issuerURL, "ottla.console.oidc.client.id": "console", "ottla.console.oidc.user.claim": "email",
-		"ottla.console.session.secret": strings.Repeat("s", 32)}})
+		"ottla.console.session.secret": strings.Repeat("s", 32), "ottla.security.accepted.risks": "any-console-account"}})
 	check(t, err)
 	p, err := New(c, &fakeSignOuts{ended: map[string]bool{}})
 	check(t, err)

@@ -3,7 +3,6 @@ package localapi
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,7 +35,7 @@ func (h *Handlers) IncrementalAlterConfigs(ctx context.Context, req *kmsg.Increm
 		if err := check(r.ResourceType, r.ResourceName); err != nil {
 			here[key] = err
 		} else if metadata.ResourceType(r.ResourceType) != BrokerLoggerConfig {
-			if err := h.certs.CheckChange(ctx, h.authorizer, r); err != nil {
+			if err := h.checkOwnChange(ctx, r); err != nil {
 				here[key] = err
 				continue
 			}
@@ -83,10 +82,18 @@ func (h *Handlers) IncrementalAlterConfigs(ctx context.Context, req *kmsg.Increm
 // AlterConfigs replaces whole configurations. Clients from before KIP-339 use it. It
 // passes the resources that are valid for this broker to forward.
 func (h *Handlers) AlterConfigs(ctx context.Context, req *kmsg.AlterConfigsRequest, forward func(context.Context, kmsg.Request) kmsg.Response) *kmsg.AlterConfigsResponse {
+	refusals := make([]error, len(req.Resources))
 	remote := *req
-	remote.Resources = slices.DeleteFunc(slices.Clone(req.Resources), func(r kmsg.AlterConfigsRequestResource) bool {
-		return h.checkReplaceable(r.ResourceType, r.ResourceName) != nil
-	})
+	remote.Resources = nil
+	for i := range req.Resources {
+		r := &req.Resources[i]
+		if refusals[i] = h.checkReplaceable(r.ResourceType, r.ResourceName); refusals[i] == nil {
+			refusals[i] = h.checkOwnReplacement(ctx, r)
+		}
+		if refusals[i] == nil {
+			remote.Resources = append(remote.Resources, *r)
+		}
+	}
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	if len(remote.Resources) > 0 {
 		resp = forward(ctx, &remote).(*kmsg.AlterConfigsResponse)
@@ -97,7 +104,7 @@ func (h *Handlers) AlterConfigs(ctx context.Context, req *kmsg.AlterConfigsReque
 	}
 	resp.Resources = make([]kmsg.AlterConfigsResponseResource, len(req.Resources))
 	for i, r := range req.Resources {
-		err := h.checkReplaceable(r.ResourceType, r.ResourceName)
+		err := refusals[i]
 		answer, ok := answers[configResource{r.ResourceType, r.ResourceName}]
 		switch {
 		case err == nil && ok:

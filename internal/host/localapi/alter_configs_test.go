@@ -21,7 +21,7 @@ import (
 func TestAlterConfigsAnswers(t *testing.T) {
 	const topicType, brokerType = kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	v := view.New(configtest.Parse(t, nil), "")
-	h := New(v, nil, security.NewCertificates(v, nil), logging.New(slog.DiscardHandler), nil)
+	h := New(v, security.NewAuthorizer(v, nil), security.NewCertificates(v, nil), logging.New(slog.DiscardHandler), nil)
 	forward := func(_ context.Context, inner kmsg.Request) (kmsg.Response, error) {
 		resp := inner.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		for _, r := range slices.Backward(inner.(*kmsg.IncrementalAlterConfigsRequest).Resources) {

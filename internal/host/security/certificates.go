@@ -10,14 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/auth"
 	"ottla/internal/auth/certs"
-	"ottla/internal/errcode"
+	"ottla/internal/config"
 	"ottla/internal/host/view"
-	"ottla/internal/metadata"
 	"ottla/internal/observe/health"
 )
 
@@ -136,36 +131,16 @@ func (s *Certificates) Health(now time.Time) (out []health.Certificate) {
 	return out
 }
 
-// CheckChange returns an error if a change of this node's own settings brings certificates
-// that cannot be used. Only the node itself can read their files. It reads none for a client that
-// may not change settings: the controller refuses that one.
-func (s *Certificates) CheckChange(ctx context.Context, a *Authorizer, r *kmsg.IncrementalAlterConfigsRequestResource) error {
-	resource := metadata.BrokerResource(s.view.NodeID)
-	if metadata.ResourceType(r.ResourceType) != resource.Type || r.ResourceName != resource.Name || len(s.keepers) == 0 {
-		return nil
-	}
-	if !a.AllowsCluster(ctx, auth.AlterConfigs) {
-		return nil
-	}
-	img, own := s.view.Image(), map[string]string{}
-	maps.Copy(own, img.Config(resource))
-	for _, c := range r.Configs {
-		if c.Op == kmsg.IncrementalAlterConfigOpSet && c.Value != nil {
-			own[c.Name] = *c.Value
-		} else {
-			delete(own, c.Name)
-		}
-	}
-	next := s.view.Static.WithDynamic(own, img.Config(metadata.ClusterDefaults))
+// CheckChange returns an error if a change of this node's own settings brings certificates that
+// cannot be used. next is the configuration after the change, and named has the keys that it sets.
+func (s *Certificates) CheckChange(next *config.Config, named []string) error {
 	for name, keeper := range s.keepers {
-		ofListener := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
-			return strings.HasPrefix(c.Name, "listener.name."+strings.ToLower(name)+".ssl.")
-		}
-		if !slices.ContainsFunc(r.Configs, ofListener) {
+		ofListener := func(key string) bool { return strings.HasPrefix(key, "listener.name."+strings.ToLower(name)+".ssl.") }
+		if !slices.ContainsFunc(named, ofListener) {
 			continue
 		}
 		if _, err := keeper.Try(next.TLS(name)); err != nil {
-			return errcode.New(kerr.InvalidRequest, "listener %s: %s", name, err)
+			return fmt.Errorf("listener %s: %w", name, err)
 		}
 	}
 	return nil

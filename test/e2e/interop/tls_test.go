@@ -95,6 +95,7 @@ func testAmongNodes(t *testing.T, protocol string, logins []string) (string, *au
 	settings := func(id int, more ...string) []string {
 		more = append(more, logins...)
 		return append(append(pairs(a.Settings(authority.Subject{Name: fmt.Sprint("node-", id)})), fmt.Sprint("node.id=", id), "ssl.client.auth=required",
+			"ottla.security.accepted.risks=ignored-client-auth", // with SASL_SSL
 			"listener.security.protocol.map=SSL:SSL,CONTROLLER:"+protocol+",NODES:"+protocol, "inter.broker.listener.name=NODES", "controller.listener.names=CONTROLLER",
 			fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d", port+1), "log.dirs="+t.TempDir()), more...)
 	}

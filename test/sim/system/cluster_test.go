@@ -228,6 +228,7 @@ func (c *cluster) properties(m *machine) map[string]string {
 		slices.Reverse(dirs)
 	}
 	p["log.dirs"] = strings.Join(dirs, ",")
-	p["super.users"] = "User:ANONYMOUS;User:node" // also without an authorizer, only these can back up credentials
+	p["super.users"] = "User:ANONYMOUS;User:node"                  // also without an authorizer, only these can back up credentials
+	p["ottla.security.accepted.risks"] = "no-acls,unsigned-tokens" // the second is for members
 	return p
 }
