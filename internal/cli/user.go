@@ -146,7 +146,7 @@ func (a *app) userDelete() *cobra.Command {
 	var d deletion
 	var guard ownGuard
 	return a.leaf(leaf{
-		use: "delete NAME…", short: "Delete SCRAM users. Their open connections stay authenticated.",
+		use: "delete NAME…", short: "Delete SCRAM users and their delegation tokens, and close their connections.",
 		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is not an error")

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/auth"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -29,11 +30,15 @@ func (t *turn) alterUserScramCredentials(req *kmsg.AlterUserSCRAMCredentialsRequ
 		name(req.Upsertions[i].Name)
 	}
 	failed := map[string]error{}
+	var deleted []string
 	for i := range req.Deletions {
 		if d := &req.Deletions[i]; times[d.Name] == 1 {
-			failed[d.Name] = t.deleteScramCredential(d)
+			if failed[d.Name] = t.deleteScramCredential(d); failed[d.Name] == nil {
+				deleted = append(deleted, d.Name)
+			}
 		}
 	}
+	t.dropTokensOfDeleted(deleted)
 	for i := range req.Upsertions {
 		if u := &req.Upsertions[i]; times[u.Name] == 1 {
 			failed[u.Name] = t.setScramCredential(u)
@@ -61,6 +66,29 @@ func (t *turn) deleteScramCredential(d *kmsg.AlterUserSCRAMCredentialsRequestDel
 	}
 	t.emit(&records.RemoveUserScramCredentialRecord{Name: d.Name, Mechanism: d.Mechanism})
 	return nil
+}
+
+// dropTokensOfDeleted deletes the delegation tokens of those users that have no credential left.
+// Unlike in Apache Kafka, a token that was made with a leaked password thus ends with its user.
+func (t *turn) dropTokensOfDeleted(users []string) {
+	img, owners := t.image(), map[string]bool{}
+	for _, user := range users {
+		remains := false
+		for mechanism := range metadata.ScramMechanisms {
+			remains = remains || img.ScramCredential(metadata.ScramUser{Name: user, Mechanism: mechanism}) != nil
+		}
+		if !remains {
+			owners[auth.Principal{Type: auth.UserType, Name: user}.String()] = true
+		}
+	}
+	if len(owners) == 0 {
+		return
+	}
+	for token := range img.DelegationTokens() {
+		if owners[token.Owner] {
+			t.emit(&records.RemoveDelegationTokenRecord{TokenID: token.TokenID})
+		}
+	}
 }
 
 func (t *turn) setScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) error {

@@ -296,6 +296,12 @@ func (img *Image) ScramCredentials() iter.Seq[*records.UserScramCredentialRecord
 	return persistent.Values(img.scram.All)
 }
 
+// SameCredentials reports whether no SCRAM credential and no delegation token was written between
+// two images. It takes constant time.
+func (img *Image) SameCredentials(other *Image) bool {
+	return img.scram == other.scram && img.tokens == other.tokens
+}
+
 // DelegationToken returns the token with an id, or nil.
 func (img *Image) DelegationToken(id string) *records.DelegationTokenRecord {
 	t, _ := img.tokens.Get(id)

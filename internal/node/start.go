@@ -47,6 +47,9 @@ func (n *Node) loadCertificates(context.Context) error {
 
 func (n *Node) bindListeners(ctx context.Context) error {
 	n.tasks.onStop(n.listeners.Close)
+	n.tasks.start("end the sessions of deleted users and tokens", func(ctx context.Context) error {
+		return n.authenticator.WatchCredentials(ctx, n.listeners.Server.DisconnectRevoked)
+	})
 	return n.listeners.Bind(ctx)
 }
 

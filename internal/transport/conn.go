@@ -63,6 +63,9 @@ type Conn struct {
 	inHandler  atomic.Bool  // the reader is in the call of the Handler
 	lastActive atomic.Int64 // UnixNano of the last request
 
+	session    atomic.Pointer[session] // nil until a login by SASL is complete
+	claimsNode atomic.Bool             // the peer has sent a request as a node; see servesCluster
+
 	reservations atomic.Int32 // of its unanswered requests; see Request.Reserve
 
 	mu struct {
@@ -288,6 +291,7 @@ func (c *Conn) handle(s *slot, body []byte) error {
 		return err
 	}
 	ctx := c.peer.introduce(c, s)
+	c.applySession(&s.req)
 	s.handling = time.Now()
 	if s.response = c.peer.login.answer(c, s.req.Body); s.response == nil {
 		c.inHandler.Store(true)

@@ -53,12 +53,15 @@ func (a *answers) waitsSince(t time.Time) bool {
 }
 
 func (s *Server) disconnect(why error, selected func(*Conn) bool) {
-	s.mu.Lock()
-	conns := slices.Collect(maps.Keys(s.mu.conns))
-	s.mu.Unlock()
-	for _, c := range conns {
+	for _, c := range s.connections() {
 		if selected(c) {
 			c.fail(why)
 		}
 	}
+}
+
+func (s *Server) connections() []*Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.mu.conns))
 }

@@ -22,6 +22,11 @@ type Logins struct {
 	// Lifetime is for how long a login by a mechanism lasts; 0 for ever. See
 	// connections.max.reauth.ms.
 	Lifetime func(mechanism string) time.Duration
+	// Revoked returns an error if the credentials of a login have been deleted since. It may be
+	// nil, and is called by many goroutines. See [Server.DisconnectRevoked].
+	Revoked func(mechanism string, who *sasl.Identity) error
+	// AmongNodes says that other nodes connect at the listener, perhaps beside clients.
+	AmongNodes bool
 	// MaxBytes is how large a request may be before the login is complete, in its frame and
 	// decoded; see sasl.server.max.receive.size.
 	MaxBytes int
@@ -56,6 +61,16 @@ const mostAsked = 2
 
 // again is the shortest time between two logins on a connection.
 const again = time.Second
+
+// tooSoon reports whether a client must not log in again yet. Clients do so shortly before their
+// token expires, and may get the same token until then, so there is no limit in its last seconds.
+func (l *login) tooSoon() bool {
+	if l.who == nil {
+		return false
+	}
+	tokenEnds := !l.who.Expires.IsZero() && time.Until(l.who.Expires) < 5*again
+	return !tokenEnds && time.Since(l.began) < again
+}
 
 // admit reports whether a request may come now, by its API key. An error ends the connection.
 func (l *login) admit(key int16, now time.Time) error {
@@ -100,7 +115,7 @@ func (l *login) refuseLateVersions() {
 }
 
 func (l *login) handshake(c *Conn, req *kmsg.SASLHandshakeRequest) Response {
-	if l.rules == nil || l.who != nil && time.Since(l.began) < again {
+	if l.rules == nil || l.tooSoon() {
 		return protocol.ErrorAnswer(req, kerr.IllegalSaslState.Code)
 	}
 	offered := l.rules.Mechanisms()
@@ -141,7 +156,7 @@ func (l *login) authenticate(c *Conn, req *kmsg.SASLAuthenticateRequest) Respons
 	if resp.SASLAuthBytes, err = l.step(c, req.SASLAuthBytes); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, kmsg.StringPtr(l.told(err))
 	} else if l.exchange == nil && !l.expires.IsZero() {
-		resp.SessionLifetimeMillis = max(0, time.Until(l.expires).Milliseconds())
+		resp.SessionLifetimeMillis = max(1, time.Until(l.expires).Milliseconds()) // 0 would mean for ever
 	}
 	return resp
 }
@@ -164,6 +179,12 @@ func (l *login) step(c *Conn, message []byte) ([]byte, error) {
 	if err == nil && who != nil && l.who != nil && who.User != l.who.User {
 		text := fmt.Sprintf("Cannot change principals during re-authentication from User.%s: User.%s", l.who.User, who.User)
 		err = &sasl.DeniedError{Told: text, Why: text}
+	}
+	if err == nil && who != nil {
+		// The session is stored before it is checked. So either this check sees a deletion that has
+		// come during the exchange, or DisconnectRevoked sees the session.
+		c.session.Store(&session{l.mechanism, who})
+		err = c.revoked()
 	}
 	switch {
 	case err != nil:

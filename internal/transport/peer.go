@@ -72,7 +72,7 @@ func (p *peer) introduce(c *Conn, s *slot) context.Context {
 		c.server.metrics.started.WithLabelValues(c.listener.Name, c.server.metrics.softwareLabel(p.softwareName)).Inc()
 	}
 	if p.ctx == nil {
-		session := &auth.Session{Principal: p.principal, Groups: p.groups, Listener: c.listener.Name, Host: c.host, ByToken: p.login.who != nil && p.login.who.ByToken}
+		session := &auth.Session{Principal: p.principal, Groups: p.groups, Listener: c.listener.Name, Host: c.host, ByToken: p.login.who != nil && p.login.who.TokenID != ""}
 		if p.clientID != nil {
 			session.ClientID = *p.clientID
 		}

@@ -271,8 +271,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a login by a delegation token counts as one by a password", file: "internal/auth/sasl/scram.go",
-		old: "ByToken: true",
-		new: "ByToken: false",
+		old: "TokenID: name",
+		new: `TokenID: ""`,
 	},
 	{
 		name: "a member acknowledges records that another one holds", file: "internal/queue/state/acknowledge.go",

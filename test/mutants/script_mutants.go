@@ -5,6 +5,12 @@ package main
 // script which no longer reaches its fault is noticed.
 var scriptMutants = []mutant{
 	{
+		name: "a deleted user keeps its connections", file: "internal/transport/sessions.go",
+		old:    "err != nil && !c.servesCluster()",
+		new:    "err != nil && c.servesCluster()",
+		script: "deleted-user.txt",
+	},
+	{
 		name: "bytes that come from the disk count as verified", file: "internal/storage/segment/unverified.go",
 		old:    "	if !u.any.Load() {",
 		new:    "	if true {",

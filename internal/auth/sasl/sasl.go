@@ -38,7 +38,7 @@ type Exchange interface {
 type Identity struct {
 	User    string
 	Expires time.Time // when the credentials do; zero if they do not
-	ByToken bool      // with a delegation token
+	TokenID string    // of the delegation token; empty for other credentials
 	Groups  []string  // at the identity provider; nil if none were looked for
 }
 

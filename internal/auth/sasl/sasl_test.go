@@ -96,7 +96,7 @@ func TestLogins(t *testing.T) {
 				as = token.AsSha512Mechanism()
 			}
 			who, err = logIn(t, server, as)
-			if diff := cmp.Diff(who, &Identity{User: "bob", Expires: time.Unix(9, 0), ByToken: true}); err != nil || diff != "" {
+			if diff := cmp.Diff(who, &Identity{User: "bob", Expires: time.Unix(9, 0), TokenID: "id"}); err != nil || diff != "" {
 				t.Errorf("%v %s", err, diff)
 			}
 		})

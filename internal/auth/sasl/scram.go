@@ -63,7 +63,8 @@ type scramExchange struct {
 	talk  *scram.ServerConversation // nil before the first message
 	nonce string                    // of the server's first message
 	who   Identity
-	fake  bool // there is no such user or token: the login cannot succeed
+	key   []byte // the StoredKey that the first message has found
+	fake  bool   // there is no such user or token: the login cannot succeed
 }
 
 // Step implements [Exchange].
@@ -87,10 +88,20 @@ func (e *scramExchange) Step(_ context.Context, message []byte) ([]byte, *Identi
 	case !e.talk.Done():
 		e.nonce = nonceOf(answer)
 		return []byte(answer), nil, nil
-	case !e.talk.Valid() || e.fake:
+	case !e.talk.Valid() || e.fake || e.passwordReplaced():
 		return nil, nil, &DeniedError{Why: "the user or the password is wrong"}
 	}
 	return []byte(answer), &e.who, nil
+}
+
+// passwordReplaced reports whether the user has lost the password with which the exchange began. A
+// client could otherwise keep an exchange open across the user's deletion and new creation.
+func (e *scramExchange) passwordReplaced() bool {
+	if e.who.TokenID != "" {
+		return false
+	}
+	now, _ := e.User(e.who.User)
+	return !hmac.Equal(now.StoredKey, e.key)
 }
 
 const wrongNonce = "the client's SCRAM nonce violates RFC 5802; update the client to librdkafka 2.6.1 or later, or use PLAIN"
@@ -134,10 +145,10 @@ func (e *scramExchange) lookup(name string, byToken bool) (scram.StoredCredentia
 		if e.Token != nil {
 			t, found = e.Token(name)
 		}
-		c, e.who = t.ScramCredential, Identity{User: t.Owner, Expires: t.Expires, ByToken: true, Groups: t.Groups}
+		c, e.who = t.ScramCredential, Identity{User: t.Owner, Expires: t.Expires, TokenID: name, Groups: t.Groups}
 	} else {
 		c, found = e.User(name)
-		e.who = Identity{User: name}
+		e.who, e.key = Identity{User: name}, c.StoredKey
 	}
 	if !found {
 		e.fake = true

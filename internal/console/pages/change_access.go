@@ -80,7 +80,7 @@ func (p *Pages) DeleteUser(ctx context.Context, name string, typed Typed, dryRun
 	}
 	c.Result = []admin.Deleted{{Name: name}}
 	c.say(health.Warning, fmt.Sprintf("Deletes the password of %s, who can then no longer authenticate.", name), fmt.Sprintf("Deleted %s.", name))
-	c.note("Open connections stay authenticated until they close.")
+	c.note("This closes the user's connections, and deletes its delegation tokens.")
 	if len(acls) > 0 {
 		c.note("The ACLs of %s remain, and apply to the next user of that name.", name)
 	}

@@ -3,6 +3,7 @@ package security
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,8 +41,9 @@ func (a *Authenticator) Logins(l config.Endpoint) *transport.Logins {
 		maxBytes = a.view.Static.Int("socket.request.max.bytes")
 	}
 	return &transport.Logins{
-		Mechanisms: offer.mechanisms, MaxBytes: maxBytes,
-		Delay: a.view.Static.Duration("connection.failed.authentication.delay.ms"),
+		Mechanisms: func() sasl.Mechanisms { return offer.current().mechanisms }, Revoked: offer.revoked, MaxBytes: maxBytes,
+		AmongNodes: l.Name == a.view.Static.InterBrokerListenerName() || slices.Contains(a.view.Static.ControllerListenerNames(), l.Name),
+		Delay:      a.view.Static.Duration("connection.failed.authentication.delay.ms"),
 		Lifetime: func(mechanism string) time.Duration {
 			return a.view.Config().Listener(l.Name).Mechanism(mechanism).Duration("connections.max.reauth.ms")
 		},
@@ -58,33 +60,34 @@ type offer struct {
 type madeOffer struct {
 	config     *config.Config
 	mechanisms sasl.Mechanisms
+	modules    map[string]config.LoginModule // of those mechanisms
 }
 
-func (o *offer) mechanisms() sasl.Mechanisms {
+func (o *offer) current() *madeOffer {
 	c := o.authenticator.view.Config()
 	if made := o.made.Load(); made != nil && made.config == c {
-		return made.mechanisms
+		return made
 	}
-	all := sasl.Mechanisms{}
+	made := &madeOffer{c, sasl.Mechanisms{}, map[string]config.LoginModule{}}
 	for _, name := range c.Listener(o.listener).List("sasl.enabled.mechanisms") {
-		m, err := o.authenticator.mechanism(c, o.listener, name)
+		var m sasl.Mechanism
+		module, err := c.Login(o.listener, name)
+		if err == nil {
+			m, err = o.authenticator.mechanism(c, o.listener, name, module)
+		}
 		if err != nil { // a dynamic setting is wrong, or a file that the login module names
 			o.authenticator.logger.Error("a SASL mechanism is disabled: its settings are invalid", "listener", o.listener, "mechanism", name, "error", err)
 			continue
 		}
-		all[name] = m
+		made.mechanisms[name], made.modules[name] = m, module
 	}
-	o.made.Store(&madeOffer{c, all})
-	return all
+	o.made.Store(made)
+	return made
 }
 
 // mechanism returns how clients log in by a SASL mechanism.
-func (a *Authenticator) mechanism(c *config.Config, listener, name string) (sasl.Mechanism, error) {
+func (a *Authenticator) mechanism(c *config.Config, listener, name string, module config.LoginModule) (sasl.Mechanism, error) {
 	if err := c.CheckLogin(listener, name); err != nil {
-		return nil, err
-	}
-	module, err := c.Login(listener, name)
-	if err != nil {
 		return nil, err
 	}
 	switch name {
@@ -178,8 +181,7 @@ func (a *Authenticator) oauthBearer(s config.Scope, module config.LoginModule) (
 	case check != nil:
 		return sasl.OAuthBearer(check), nil
 	}
-	want := expectedClaims(s)
-	a.logger.Warn("OAUTHBEARER accepts unsigned tokens, so any client can authenticate as any user; set sasl.oauthbearer.jwks.endpoint.url")
+	want := expectedClaims(s) // CheckLogin has seen that the risk of unsigned tokens is accepted
 	if claim := module.Options["unsecuredValidatorPrincipalClaimName"]; claim != "" {
 		want.User = claim
 	}

@@ -20,7 +20,7 @@ func TestMechanismSwitchedOnLater(t *testing.T) {
 		"listener.name.clients.sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
 		"listener.name.clients.plain.sasl.jaas.config":  `a.PlainLoginModule required user_a="a";`,
 	}, nil))
-	if offered := (&offer{authenticator: a, listener: "CLIENTS"}).mechanisms(); len(offered) != 1 || offered["PLAIN"] == nil {
+	if offered := (&offer{authenticator: a, listener: "CLIENTS"}).current().mechanisms; len(offered) != 1 || offered["PLAIN"] == nil {
 		t.Errorf("the listener offers %v, want PLAIN alone", offered)
 	}
 }

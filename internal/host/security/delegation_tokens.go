@@ -99,7 +99,7 @@ func (a *Authenticator) tokenCredential(mechanism string) func(id string) (sasl.
 		}
 		// The ACLs about User:admin did not decide who may have a token for Other:admin.
 		owner, isUser := strings.CutPrefix(t.Owner, auth.UserType+":")
-		expires := time.UnixMilli(min(t.ExpirationTimestamp, t.MaxTimestamp))
+		expires := tokenExpiry(t)
 		if !isUser || !time.Now().Before(expires) {
 			return sasl.Token{}, false
 		}

@@ -15,7 +15,7 @@ type Login struct {
 	Failure   error  // why a new connection would be refused, or nil
 }
 
-// ofLogins returns the problems of [Facts].Logins. Open connections stay authenticated, so nothing
+// ofLogins returns the problems of [Facts].Logins. Nodes keep their open connections, so nothing
 // else shows them before the next restart.
 func (f *Facts) ofLogins() (out []Problem) {
 	for _, l := range f.Logins {

@@ -108,13 +108,17 @@ func memberOf(groups ...string) sasl.Mechanism {
 	})
 }
 
+func (c *client) dialAs(ctx context.Context, login sasl.Mechanism, m *machine) (*transport.Client, error) {
+	return transport.Dial(ctx, m.host+memberPort, transport.ClientOptions{
+		Dial: c.net.dialer(clientHost), ClientID: c.clientID, Login: func() (sasl.Mechanism, error) { return login, nil },
+	})
+}
+
 // callAs sends requests to a broker on a new connection, and returns their responses.
 func (c *client) callAs(login sasl.Mechanism, m *machine, requests ...kmsg.Request) (responses []kmsg.Response, _ error) {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*requestTimeout)
 	defer cancel()
-	conn, err := transport.Dial(ctx, m.host+memberPort, transport.ClientOptions{
-		Dial: c.net.dialer(clientHost), ClientID: c.clientID, Login: func() (sasl.Mechanism, error) { return login, nil },
-	})
+	conn, err := c.dialAs(ctx, login, m)
 	if err != nil {
 		return nil, err
 	}

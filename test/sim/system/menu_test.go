@@ -112,6 +112,7 @@ var menu = []operation{
 	{"audit-trail", adminOp, 2, "broker", drawInspect, changeAudited},
 	{"acl", adminOp, 1, "topic undo", drawACL, allowReading},
 	{"members", adminOp, 0, "broker", nil, grantToGroups},
+	{"revoke", adminOp, 0, "after", nil, revokeUser},
 	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
 	{"lower-default", adminOp, 0, "topic", nil, lowerDefault},
 	{"user", adminOp, 1, "iterations undo", drawUser, setUser},
