@@ -78,6 +78,11 @@ func (d *directory) setStraysAside(img *metadata.Image) {
 			d.deleteUnfinished(tp)
 		}
 	}
+	for _, tp := range d.dir.Ignored() {
+		if img.PartitionByName(tp.Topic, tp.Partition) != nil { // else it may be another program's
+			d.dir.RemoveIfEmpty(tp)
+		}
+	}
 	var strays []*storage.Log
 	for _, log := range d.unclaimed() {
 		if belongsTo(log, img, d.set.nodeID) && !d.isOutdated(log, img) {

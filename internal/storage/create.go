@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -101,7 +102,7 @@ func (d *Dir) checkNew(tp topicpartition.ByName) error {
 	if err := d.finishRetirement(tp); err != nil {
 		return err
 	}
-	return d.checkLetterCase(tp)
+	return cmp.Or(d.checkLetterCase(tp), d.checkNotForeign(tp))
 }
 
 // openNew opens the log for Create. A deletion that has failed may have left the directory with its

@@ -154,8 +154,9 @@ type Dir struct {
 	mu struct {
 		sync.Mutex
 		logs           map[topicpartition.ByName]*Log
-		list           []*Log   // what logs holds; nil: not made since that changed
-		setAside       []string // names of directories; see SetAside
+		list           []*Log                  // what logs holds; nil: not made since that changed
+		setAside       []string                // names of directories; see SetAside
+		ignored        []topicpartition.ByName // see Ignored
 		unretired      map[topicpartition.ByName]failedRetirement
 		unfinished     map[topicpartition.ByName]bool         // see Unfinished
 		missing        map[topicpartition.ByName]int64        // see Missing
@@ -267,7 +268,7 @@ func (d *Dir) Load(ctx context.Context) ([]*Log, error) {
 	journaled, err := d.replayJournal(d.clean) // a clean stop leaves nothing to replay
 	var found []topicpartition.ByName
 	if err == nil {
-		found, err = d.partitions()
+		found, err = d.partitions(journaled)
 	}
 	if err == nil && !d.clean {
 		err = d.syncFoundNames()
@@ -314,12 +315,13 @@ func (d *Dir) syncFoundNames() error {
 }
 
 // partitions lists the partition directories, sorted, and has those removed that were deleted.
-func (d *Dir) partitions() ([]topicpartition.ByName, error) {
+// journaled is the result of the journal's replay.
+func (d *Dir) partitions(journaled map[topicpartition.ByName]int64) ([]topicpartition.ByName, error) {
 	entries, err := d.o.FS.ReadDir(d.o.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list log directory: %w", err)
 	}
-	var found []topicpartition.ByName
+	var found, ignored []topicpartition.ByName
 	var strays []string
 	interrupted := map[topicpartition.ByName]string{}
 	for _, e := range entries {
@@ -339,14 +341,17 @@ func (d *Dir) partitions() ([]topicpartition.ByName, error) {
 			d.ForgetMove(filepath.Join(d.o.Path, name))
 		case future:
 			interrupted[coming] = filepath.Join(d.o.Path, name)
-		case !ok:
+		case !ok || d.isForeign(tp, journaled):
+			if ok {
+				ignored = append(ignored, tp)
+			}
 			d.o.Logger.Warn("ignoring a directory that is not a partition directory", "path", filepath.Join(d.o.Path, name))
 		default:
 			found = append(found, tp)
 		}
 	}
 	d.mu.Lock()
-	d.mu.setAside, d.mu.interrupted = strays, interrupted
+	d.mu.setAside, d.mu.interrupted, d.mu.ignored = strays, interrupted, ignored
 	d.mu.Unlock()
 	if len(strays) > 0 {
 		d.o.Logger.Warn("stray partitions are kept and not served (see: ottla log adopt, ottla log discard)", "path", d.o.Path, "directories", len(strays))

@@ -46,7 +46,7 @@ func (f *Freer) Leftovers() (found []Freeable, err error) {
 		_, partition := parsePartitionDir(e.Name())
 		_, deleted := parseRetiredName(e.Name(), deleteDirSuffix)
 		deleted = deleted || e.Name() == RemoteCacheDir
-		if !e.IsDir() || !partition && !deleted || e.Name() == metadataDir {
+		if !e.IsDir() || !partition && !deleted || e.Name() == metadataDir || partition && isForeignDir(f.fs, path) {
 			continue
 		}
 		sizes, err := f.sizes(path)

@@ -129,7 +129,10 @@ func hasSegment(fsys vfs.FS, path string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list log directory: %w", err)
 	}
-	return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasSuffix(f.Name(), segment.LogSuffix) }), nil
+	return slices.ContainsFunc(files, func(f fs.DirEntry) bool {
+		_, suffix, ok := segment.ParseName(f.Name())
+		return ok && suffix == segment.LogSuffix
+	}), nil
 }
 
 // BeginFirstStart marks the directory, durably, as one that a node is starting on for the first

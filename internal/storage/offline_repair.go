@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path/filepath"
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
@@ -34,7 +35,7 @@ func Repair(ctx context.Context, fsys vfs.FS, path string, logger *slog.Logger) 
 			return fmt.Errorf("list log directory: %w", err)
 		}
 		for _, e := range entries {
-			if tp, ok := parsePartitionDir(e.Name()); ok && e.IsDir() && e.Name() != metadataDir {
+			if tp, ok := parsePartitionDir(e.Name()); ok && e.IsDir() && e.Name() != metadataDir && !isForeignDir(fsys, filepath.Join(dir, e.Name())) {
 				found = append(found, tp)
 			}
 		}

@@ -85,6 +85,7 @@ func TestLeftOutWithRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
 		err := errors.Join(fsys.MkdirAll("/data/b/t-0", 0o755), fsys.MkdirAll("/data/b/t-1", 0o755), fsys.MkdirAll("/data/b/t-2", 0o755),
+			vfs.WriteFileAtomic(fsys, "/data/b/t-0/"+epochFile, nil),
 			vfs.WriteFileAtomic(fsys, "/data/b/t-2/00000000000000000000.log.swap", []byte("x")),
 			vfs.WriteFileAtomic(fsys, "/data/b/t-1/00000000000000000000.log.0.946684800000.quarantine", []byte("x")))
 		if err != nil {
