@@ -332,6 +332,7 @@ func (f *fetching) look(c candidate) {
 	}
 	r.HighWatermark, r.LastStableOffset, r.LogStartOffset = r.read.HighWatermark, r.read.LastStableOffset, r.read.LogStartOffset
 	r.RecordsSize, r.SyncTo, r.Compaction = r.read.Slice.Size(), r.read.SyncTo, r.read.Compaction
+	r.Arrival = r.read.Arrival
 	if r.OpenTxns = r.read.OpenTxns; len(r.OpenTxns) > 0 && r.HighWatermark != r.sentHighWatermark {
 		f.urgent = true // a new follower may be joining the ISR by this fetch
 	}

@@ -271,7 +271,6 @@ func send(ctx context.Context, out *producer, source recordfile.Reader, p *produ
 		if err := topics.ensure(ctx, r.Topic, chosen); err != nil {
 			return err
 		}
-		topics.warnIfExpired(r)
 		topics.known[r.Topic].client = out.current
 		out.current.Produce(ctx, r, tally.add)
 	}

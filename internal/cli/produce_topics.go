@@ -42,9 +42,6 @@ type targetTopic struct {
 	grows bool
 	// client took the topic's last record. A client that has taken none does not follow the topic.
 	client *kgo.Client
-	// retention is the age at which a record is deleted. It is 0 if records do not expire by their
-	// own timestamps, and after the warning about that.
-	retention time.Duration
 }
 
 // ensure returns nil if the topic exists, or if the user had it created. If partition is not
@@ -57,7 +54,7 @@ func (t *targetTopics) ensure(ctx context.Context, topic string, partition int32
 			return err
 		}
 		t.known[topic] = target
-		t.readSettings(ctx, topic, target)
+		t.readSettings(ctx, topic)
 	}
 	if partition < target.partitions {
 		return nil
@@ -138,9 +135,9 @@ func (t *targetTopics) noteGrown() {
 	}
 }
 
-// readSettings notes the batch limit, the validation and the retention of a topic. A producer need
-// not have the right to describe them, so an error leaves them unknown.
-func (t *targetTopics) readSettings(ctx context.Context, topic string, target *targetTopic) {
+// readSettings notes the batch limit and the validation of a topic. A producer need not have the
+// right to describe them, so an error leaves them unknown.
+func (t *targetTopics) readSettings(ctx context.Context, topic string) {
 	described, _ := t.adm.DescribeTopicConfigs(ctx, topic)
 	settings := map[string]string{}
 	for _, resource := range described {
@@ -154,21 +151,6 @@ func (t *targetTopics) readSettings(ctx context.Context, topic string, target *t
 	if n, err := strconv.Atoi(settings["max.message.bytes"]); err == nil {
 		t.batchLimits.Store(topic, int32(min(max(n, 512), 1<<30))) // kgo's bounds
 	}
-	expires := strings.Contains(settings["cleanup.policy"], "delete") && settings["message.timestamp.type"] != "LogAppendTime"
-	if retention, err := time.ParseDuration(settings["retention.ms"] + "ms"); err == nil && expires { // an overflow is as good as never
-		target.retention = max(retention, 0)
-	}
-}
-
-// warnIfExpired warns of the first record of a topic that is older than the topic's retention.
-func (t *targetTopics) warnIfExpired(r *kgo.Record) {
-	target := t.known[r.Topic]
-	if target.retention == 0 || r.Timestamp.IsZero() || time.Since(r.Timestamp) <= target.retention {
-		return
-	}
-	t.note("warning: a record of %s is older than the retention of %s (%s), so the broker may delete it within minutes; "+
-		"to keep such records: ottla config set topic %[2]s retention.ms=-1", r.Timestamp.UTC().Format(time.RFC3339), r.Topic, humanize.ExactMillis(target.retention.Milliseconds()))
-	target.retention = 0
 }
 
 // validates reports whether a topic is known to have schema validation. t may be nil.

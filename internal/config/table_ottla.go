@@ -167,6 +167,9 @@ var ottlaKeys = []Key{
 			"Until it ends, `ottla tier undelete` brings them back. 0 deletes at once."},
 	{Name: "ottla.remote.url", Type: String, Default: to(""), State: Honoured,
 		Doc: "Object store for tiered storage, used by topics with remote.storage.enable: s3://bucket/prefix?region=…, with endpoint=… for S3-compatible services, azblob://container/prefix?account=… for Azure Blob Storage, or file:///directory."},
+	{Name: "ottla.retention.from.arrival", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
+		Doc: "Whether retention by time and min.compaction.lag.ms count from a record's arrival in the cluster, if that is later than its timestamp. " +
+			"With false only the timestamp counts, as in Apache Kafka, and old records are deleted right after they are written."},
 	{Name: "ottla.schema.registry.listener", Type: String, Default: to(""), Rule: hostPort{}, State: Honoured,
 		Doc: "Address (host:port) of the schema registry's REST API, such as 0.0.0.0:8081; disabled when empty. Set it on every broker. It serves " +
 			"HTTPS if the broker has a TLS listener."},

@@ -72,6 +72,8 @@ type FetchPartition struct {
 	// CorruptTo comes with CORRUPT_MESSAGE for a replica that repairs its log. It is the first
 	// offset after the corrupt records, or 0. Only ottla's brokers know it.
 	CorruptTo int64
+	// Arrival is for a follower that catches up. Only ottla's brokers know it.
+	Arrival FetchArrival
 }
 
 // An EpochEndOffset is the end of a leader epoch, or the id of a snapshot.
@@ -265,6 +267,10 @@ func (p *FetchPartition) appendTags(b []byte) []byte {
 	if p.CorruptTo > 0 {
 		b[count]++
 		b = appendCorruptTo(b, p.CorruptTo)
+	}
+	if p.Arrival.End > 0 {
+		b[count]++
+		b = p.Arrival.appendTag(b)
 	}
 	return b
 }

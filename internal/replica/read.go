@@ -81,6 +81,8 @@ type ReadResult struct {
 	Compaction protocol.FetchCompaction
 	// OpenTxns are the transactions that the follower of a mirrored partition has to take over.
 	OpenTxns []protocol.OpenTxn
+	// Arrival tells a follower that catches up from when retention counts for the records.
+	Arrival protocol.FetchArrival
 	// Diverging is set if the reader's log is not a prefix of this one and must be cut first;
 	// nothing was read then.
 	Diverging *EpochEnd
@@ -291,6 +293,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 	}
 	r.SyncTo, r.Held, r.LogStartOffset = syncTo, held, v.log.VerifiedStart()
 	r.OpenTxns = v.txnsBefore(f.LogStartOffset, o.Offset)
+	r.Arrival = v.arrivalOf(&r.Slice, o.Offset)
 	if err == nil && (o.Offset == end.Offset && r.Slice.Size() == 0 || r.Slice.EndsAt(end)) {
 		r.Feed, r.End = p.newFeed(basis, &f, end.Offset), end
 	}

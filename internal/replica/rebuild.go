@@ -181,6 +181,9 @@ func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.
 	if err := p.appendAsFollower(&g.source.group, g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
 		return err
 	}
+	if err := p.inheritArrival(g.epoch, protocol.ArrivalOf(rp)); err != nil {
+		return err
+	}
 	if leader.Present || !p.config.Load().Log.CleanupCompact {
 		return nil
 	}

@@ -169,6 +169,7 @@ func (l *Log) roll(base, now int64) (*segment.Active, error) {
 	if err != nil {
 		return nil, l.health.judge(err)
 	}
+	l.segments.noteArrivals()
 	l.producers.queueSnapshot(base)
 	l.segments.replace(func(segments []*segment.Segment) []*segment.Segment { return append(segments, s.Segment) })
 	l.scheduleSync()

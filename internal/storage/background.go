@@ -126,7 +126,7 @@ func (d *Dir) retain(ctx context.Context) (failure error) {
 	for _, l := range d.Logs() {
 		l.scheduleSync() // a new log that nobody writes to has its identity to sync
 		n, err := l.maintain(now)
-		report(l, n, err)
+		report(l, n, cmp.Or(err, l.checkpointArrivals()))
 		basis, ok := d.o.Confirmer.Basis(l)
 		if !ok {
 			continue

@@ -119,6 +119,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 			continue
 		}
 		dirty, err := l.dirt(now, hw[l.tp])
+		err = cmp.Or(err, l.rollForCompaction(now)) // for the next pass, when the segment is sealed
 		dirty.basis, owed[l] = basis, dirty.due || err != nil
 		switch {
 		case now.Before(resting[l].until):
@@ -171,7 +172,7 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 			break
 		}
 		if c.MinCompactionLag > 0 {
-			if t, err := s.LargestTimestamp(); err != nil || t > now.Add(-c.MinCompactionLag).UnixMilli() {
+			if t, err := l.segments.retentionTime(s); err != nil || t > now.Add(-c.MinCompactionLag).UnixMilli() {
 				return d, err
 			}
 		}
@@ -182,7 +183,8 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 			if err != nil {
 				return d, err
 			}
-			d.due = first >= 0 && first < now.Add(-c.MaxCompactionLag).UnixMilli()
+			deadline := now.Add(-c.MaxCompactionLag).UnixMilli()
+			d.due = first >= 0 && first < deadline || l.segments.arrivals.by(s.Base+1) < deadline
 		}
 		d.segments, d.end = all[:i+1], next
 	}
@@ -239,7 +241,11 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 		r.filter.OldEpochsEnd = d.l.epochs.get().OldEnd(min(keys.Next(), r.filter.Settled))
 	}
 	for i := 0; i < len(parts) && parts[i].Base < keys.Next(); {
-		n := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)
+		fit := compaction.Fit(parts[i:], d.l.Config().SegmentBytes)
+		n, err := d.l.countExpiringTogether(d.segments[i : i+fit])
+		if err != nil {
+			return err
+		}
 		if err := r.rewrite(d.segments[i:i+n], parts[i:i+n]); err != nil {
 			return err
 		}

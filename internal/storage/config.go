@@ -20,6 +20,15 @@ type LogConfig struct {
 	FileDeleteDelay   time.Duration // file.delete.delay.ms
 	CleanupDelete     bool          // cleanup.policy contains delete
 	CleanupCompact    bool          // cleanup.policy contains compact
+	// CountsArrival is ottla.retention.from.arrival, a broker's setting: a segment is no older than
+	// the arrival of its last record.
+	CountsArrival bool
+	// RollAfter is how long after the arrival of its first record a segment rolls, also without an
+	// append; 0 is never.
+	RollAfter time.Duration
+	// MergeSpan is the length of the periods within which compaction merges segments; 0 is no
+	// limit. See [LogConfig.ExpireTogether].
+	MergeSpan time.Duration
 	// Remote says that sealed segments are copied to remote storage (remote.storage.enable). Here
 	// the log then keeps what the next two say, and what was not copied yet, see [RemoteLimits].
 	Remote              bool
@@ -39,6 +48,14 @@ type LogConfig struct {
 	Essential bool
 	// ProducerIDExpiration is producer.id.expiration.ms, a broker's setting.
 	ProducerIDExpiration time.Duration
+}
+
+// ExpireTogether reports whether compaction may merge two segments whose retention counts from
+// these times, ms. A merged segment expires with its newest record. If each round added a new
+// segment to it, it never would. The periods are fixed, so that repeated merges stay within one.
+func (c *LogConfig) ExpireTogether(a, b int64) bool {
+	span := c.MergeSpan.Milliseconds()
+	return span == 0 || a/span == b/span
 }
 
 // DefaultLogConfig returns Kafka's defaults.

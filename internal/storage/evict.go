@@ -1,8 +1,10 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,8 +12,9 @@ import (
 )
 
 // An evictor deletes the oldest segments of a directory whose disk is full: those that remote
-// storage has, and with ottla.disk.emergency.retention others too. It has a goroutine of its own,
-// because it waits for the controllers and the spaceWatch must not.
+// storage has, those that are too large for retention.bytes to act, and with
+// ottla.disk.emergency.retention others too. It has a goroutine of its own, because it waits for
+// the controllers and the spaceWatch must not.
 type evictor struct {
 	*Dir
 	wake   chan struct{} // one slot
@@ -41,8 +44,9 @@ func (e *evictor) run(ctx context.Context) {
 // An eviction is a segment that was chosen.
 type eviction struct {
 	Basis
-	next   int64 // the first offset after it
-	copied bool  // remote storage has it, so the log start stays
+	next      int64 // the first offset after it
+	copied    bool  // remote storage has it, so the log start stays
+	oversized bool  // see isOversized
 }
 
 // evict is one pass, in the steps of a [Confirmer]. What it leaves, the next request tries again.
@@ -50,21 +54,22 @@ func (e *evictor) evict(ctx context.Context) {
 	if time.Since(e.freed) > slowToFree {
 		e.freeing = 0
 	}
-	chosen := e.choose(e.wanted.Load()-e.freeing, e.o.Space().Emergency)
+	chosen, lacking := e.choose(e.wanted.Load()-e.freeing, e.o.Space().Emergency)
+	e.rollLargest(lacking, e.o.Space().Emergency)
 	if len(chosen) == 0 || e.o.Confirmer.Barrier(ctx) != nil {
 		return
 	}
 	emergency := e.o.Space().Emergency // a setting of the broker, which no Basis covers
 	for _, c := range chosen {
-		if !c.Holds() || !c.copied && !emergency {
+		if !c.Holds() || !c.copied && !c.oversized && !emergency {
 			continue
 		}
 		size, err := c.log.evictFirst(c)
 		if err != nil || size == 0 {
 			continue
 		}
-		c.log.logger.Warn("the disk is full: deleted the oldest segment, if remote storage has it or ottla.disk.emergency.retention is set", "bytes", size,
-			"logStartOffset", c.log.StartOffset(), "localStartOffset", c.log.LocalStart())
+		c.log.logger.Warn("the disk is full: deleted the oldest segment, which remote storage has, or which retention.bytes or ottla.disk.emergency.retention gives up",
+			"bytes", size, "logStartOffset", c.log.StartOffset(), "localStartOffset", c.log.LocalStart())
 		e.freeing, e.freed = e.freeing+size, time.Now()
 	}
 	e.janitor.removeAll()
@@ -78,10 +83,10 @@ type candidate struct {
 }
 
 // choose returns the segments with the oldest records in the directory, oldest first, until they
-// have so many bytes or no other may go.
-func (e *evictor) choose(wanted int64, emergency bool) (chosen []eviction) {
+// have so many bytes or no other may go. lacking is how many of the bytes they do not have.
+func (e *evictor) choose(wanted int64, emergency bool) (chosen []eviction, lacking int64) {
 	if wanted <= 0 {
-		return nil
+		return nil, 0
 	}
 	var candidates []*candidate
 	hw := e.HighWatermarks()
@@ -96,10 +101,52 @@ func (e *evictor) choose(wanted int64, emergency bool) (chosen []eviction) {
 			break
 		}
 		next := c.segments[1].Base
-		chosen = append(chosen, eviction{c.Basis, next, c.log.remote.isCopied(next)})
+		chosen = append(chosen, eviction{c.Basis, next, c.log.remote.isCopied(next), c.log.isOversized(c.segments[0])})
 		wanted, c.segments = wanted-c.segments[0].Size(), c.segments[1:]
 	}
-	return chosen
+	return chosen, wanted
+}
+
+// rollLargest seals the largest active segments that a later pass could delete, until they have so
+// many bytes. No append rolls them on a full disk, and a log may have no other segment. A roll
+// deletes nothing, so it needs no confirmation.
+func (e *evictor) rollLargest(wanted int64, emergency bool) {
+	if wanted <= 0 {
+		return
+	}
+	var logs []*Log
+	sizes := map[*Log]int64{}
+	for _, l := range e.Logs() {
+		c, segments := l.Config(), *l.segments.Load()
+		uploads := c.Remote && !c.CopyDisabled
+		mayGo := uploads || emergency && c.CleanupDelete || l.isOversized(segments[0])
+		if mayGo && !c.Essential && len(segments) == 1 { // else an earlier segment has to go first
+			logs, sizes[l] = append(logs, l), segments[0].Size()
+		}
+	}
+	slices.SortFunc(logs, func(a, b *Log) int { return cmp.Compare(sizes[b], sizes[a]) })
+	for _, l := range logs {
+		if wanted <= 0 || sizes[l] == 0 {
+			return
+		}
+		// After an error the next request tries again. A disk that has failed has said why.
+		if l.sealIf(func(a *segment.Active) bool { return a.Size() > 0 }) == nil {
+			wanted -= sizes[l]
+		}
+	}
+}
+
+// usualBatchBytes is by how much a segment may exceed segment.bytes without having been written
+// under other settings: it takes at least one batch.
+const usualBatchBytes = 1 << 20
+
+// isOversized reports whether a segment was written before retention.bytes was lowered, and alone
+// exceeds it. Retention keeps such a segment until that many bytes have followed it, which they
+// cannot on a full disk. So it goes then, although the log is left with less than its limit.
+func (l *Log) isOversized(s *segment.Segment) bool {
+	c := l.Config()
+	isLimited := c.CleanupDelete && c.RetentionBytes >= 0 && !l.remote.IsTiered()
+	return isLimited && s.Size()-usualBatchBytes > max(c.SegmentBytes, c.RetentionBytes)
 }
 
 // withOldest returns the candidate whose first segment is to go next, nil if there is none.
@@ -109,7 +156,7 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 		if !c.expendable(emergency) {
 			continue
 		}
-		t, err := c.segments[0].LargestTimestamp()
+		t, err := c.log.segments.retentionTime(c.segments[0])
 		if err == nil && t < least {
 			oldest, least = c, t
 		}
@@ -118,9 +165,10 @@ func withOldest(candidates []*candidate, emergency bool) (oldest *candidate) {
 }
 
 // expendable reports whether the first segment may go when the disk is full. It has to be sealed,
-// and below the high watermark. Then it may if it is flushed and remote storage has it; or in an
-// emergency, if the topic's records expire anyway. [Log.deleteOldest] may keep a segment with an
-// open transaction until its flush. Choosing that one would keep other logs from freeing the space.
+// and below the high watermark. Then it may if it is flushed and remote storage has it; if it is
+// oversized; or in an emergency, if the topic's records expire anyway. [Log.deleteOldest] may keep
+// a segment with an open transaction until its flush. Choosing that one would keep other logs from
+// freeing the space.
 func (c *candidate) expendable(emergency bool) bool {
 	if c.log.dir.usable() != nil || c.config.Essential || len(c.segments) < 2 || c.segments[0].Active() != nil || c.segments[1].Base > c.hw {
 		return false
@@ -130,7 +178,8 @@ func (c *candidate) expendable(emergency bool) bool {
 	if c.log.remote.isCopied(next) {
 		return isFlushed
 	}
-	return emergency && c.config.CleanupDelete && (isFlushed || !c.log.producers.hasTxnAcross(next))
+	isGivenUp := emergency && c.config.CleanupDelete || c.log.isOversized(c.segments[0])
+	return isGivenUp && (isFlushed || !c.log.producers.hasTxnAcross(next))
 }
 
 // evictFirst deletes the first segment, if the confirmed choice covers it, and returns its size.

@@ -19,6 +19,7 @@ type Export struct {
 	records      *stableReader    // the segment's file as it was checked
 	Base, Next   int64            // offsets [Base, Next)
 	MaxTimestamp int64            // ms; -1 if no record has one
+	Arrived      int64            // by when all records had arrived in the cluster, ms
 	Epochs       []EpochStart     // leader epochs of the records, the first from Base on
 	Indexes      Indexes
 }
@@ -60,7 +61,7 @@ func (e *Export) Release() {
 
 // Compile returns an Export of batches that the log does not have itself: write appends them to a
 // segment that begins at offset base, of at most so many bytes. The caller adds which offset is
-// Next, and what was known at that: Epochs, Indexes.Producers and Indexes.Epochs.
+// Next, and what was known at that: Arrived, Epochs, Indexes.Producers and Indexes.Epochs.
 func (l *Log) Compile(base, size int64, write func(*segment.Active) error) (e *Export, err error) {
 	if err := l.space.claimForCopy(l, size); err != nil {
 		return nil, err
@@ -172,6 +173,7 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 		return nil, err
 	}
 	e := &Export{pin: p, records: recordsOf(p, s.Size()), Base: s.Base, Next: next, Epochs: l.epochs.Between(s.Base, next)}
+	e.Arrived = l.segments.arrivals.by(next)
 	if err := l.fill(e, segments, i); err != nil {
 		p.Release()
 		return nil, err

@@ -150,6 +150,7 @@ func (l *Log) initParts() {
 	records := extent{&l.segments.Pointer, &l.start, &l.segments.end}
 	l.dir = partitionDir{fs: l.fs, path: l.path, tp: l.tp, logger: l.logger, health: &l.health, janitor: &l.janitor, appending: make(chan struct{}, 1)}
 	l.segments = segmentSet{dir: &l.dir, config: &l.config, cache: l.cache, disk: l.disk, epochs: &l.epochs}
+	l.segments.arrivals.dir = &l.dir
 	l.list = segmentList{dir: &l.dir, enabled: l.listsSegments}
 	l.unwritten = logWriteback{queue: &l.writeback, dir: &l.dir, segments: &l.segments, durable: &l.durable, recoveryPoint: &l.recoveryPoint}
 	l.epochs = Epochs{dir: &l.dir, durable: &l.durable}

@@ -74,6 +74,7 @@ func (d *Dir) BeginMove(l *Log, to *Dir, path string) (*Move, error) {
 	if err := to.DeleteUnfinished(l.tp); err != nil { // from here on, that path may have records
 		return nil, err
 	}
+	to.RemoveIfEmpty(l.tp)
 	if place := filepath.Join(to.o.Path, l.tp.String()); to.Log(l.tp) != nil || !missing(to.fs, place) {
 		return nil, fmt.Errorf("%s already exists: move it elsewhere first, if it is not needed", place)
 	}
@@ -395,6 +396,9 @@ func (l *Log) inherit(old *Log) {
 	l.integrity.update(func(s *integrity.State) { s.Inherit(old.Integrity(), sameEnd) })
 	_ = l.integrity.Save() // if the directory has failed, it has said why
 	l.remote.start.Store(old.remote.start.Load())
+	for _, m := range old.segments.arrivals.get().TruncateEnd(l.End().Offset) { // the copied files have new times
+		l.segments.arrivals.add(m, *l.segments.Load())
+	}
 	if r := old.producers.reset.Load(); r != nil { // no file has it until a batch follows it
 		l.producers.noteReset(*r)
 	}

@@ -132,8 +132,9 @@ type recovery struct {
 // A foundSegment is a .log file in the log's directory.
 type foundSegment struct {
 	segment.Files
-	size    int64
-	hasTxns bool // a transaction index is beside it
+	size     int64
+	modified int64 // ms since 1970
+	hasTxns  bool  // a transaction index is beside it
 }
 
 func (r *recovery) run(o *LogOptions) error {
@@ -223,7 +224,7 @@ func (r *recovery) files() error {
 			if err != nil {
 				return fmt.Errorf("stat %s: %w", e.Name(), err)
 			}
-			r.found = append(r.found, foundSegment{Files: r.l.segments.files(base), size: info.Size()})
+			r.found = append(r.found, foundSegment{Files: r.l.segments.files(base), size: info.Size(), modified: info.ModTime().UnixMilli()})
 		}
 	}
 	if r.l.binding.token.Store(findBinding(entries)); r.l.committer != nil && r.l.binding.token.Load() == 0 {
@@ -455,6 +456,9 @@ func (r *recovery) finish(o *LogOptions, end int64) error {
 		l.beginAtFirstSegment()
 	}
 	l.segments.publish(l.segments.active(), end, noLastBatch)
+	if err := l.segments.arrivals.load(r.found, end); err != nil {
+		return err
+	}
 	r.claimStart(o.claimedStart)
 	if l.setSynced(l.End()); r.point < end {
 		l.setSynced(Position{Offset: r.point, Pos: -1})

@@ -52,8 +52,8 @@ type expiry struct {
 	local int64     // segments that end at or below this offset may leave the disk; 0: none was chosen
 }
 
-// maintain forgets the producers that wrote nothing for producer.id.expiration.ms, rolls an idle
-// log that has remote storage, and deletes the segments below the log start. It returns how many
+// maintain forgets the producers that wrote nothing for producer.id.expiration.ms, rolls a log
+// that no append rolls in time, and deletes the segments below the log start. It returns how many
 // those were. None of this removes a record from the log, so it needs no confirmation.
 func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	if err := l.lock(); err != nil {
@@ -71,10 +71,11 @@ func (l *Log) maintain(now time.Time) (deleted int, err error) {
 	if l.RecoveryPoint() < l.remote.CopiedTo() { // local retention waits for a flush, which flush.ms may never ask for
 		l.flusher.scheduleAfter(l, soon)
 	}
-	if l.remote.IsTiered() {
-		if err := l.rollIdle(now); err != nil {
-			return 0, err
-		}
+	if err := l.rollOverdue(now); err != nil {
+		return 0, err
+	}
+	if err := l.rollIdle(now); err != nil && !segment.Exhausted(err) { // deleting frees space
+		return 0, err
 	}
 	return l.deleteFirstSegments(l.segments.countRolledBelow(l.StartOffset()), 0, now)
 }
@@ -180,10 +181,10 @@ func (l *Log) past(n int, now time.Time, upTo, bytes int64, age time.Duration) (
 	return n, nil
 }
 
-// rollIdle begins a new segment if the active one was begun more than segment.ms ago, or all its
-// records are past local retention. Else they would not be copied as long as nobody writes. It
-// also does if the uploads wait for its compaction, or if all its records are below the log start,
-// so that it can be deleted.
+// rollIdle begins a new segment if all records of the active one are below the log start, so that
+// it can be deleted. With remote storage it also does if that one was begun more than segment.ms
+// ago, if all its records are past local retention, or if the uploads wait for its compaction. Else
+// they would not be copied as long as nobody writes.
 func (l *Log) rollIdle(now time.Time) error {
 	if l.segments.active().Size() == 0 {
 		return nil

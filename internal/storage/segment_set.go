@@ -32,6 +32,7 @@ type segmentSet struct {
 	// When the active segment was begun, and by how much it rolls earlier than segment.ms; ms. The
 	// append lock guards both.
 	begun, jitter int64
+	arrivals      arrivalState
 
 	dir    *partitionDir
 	config *atomic.Pointer[LogConfig]
@@ -89,6 +90,12 @@ func (ss *segmentSet) nextOffset(segments []*segment.Segment, i int) int64 {
 		return segments[i+1].Base
 	}
 	return ss.end.Load().Offset
+}
+
+// offsetAfter returns the first offset after the segment that would hold an offset.
+func (ss *segmentSet) offsetAfter(offset int64) int64 {
+	segments := *ss.Load()
+	return ss.nextOffset(segments, segmentAt(segments, offset))
 }
 
 // files names the files of a segment of this log.
@@ -185,17 +192,15 @@ func (ss *segmentSet) expired(s *segment.Segment, now time.Time, retention time.
 	return err == nil && now.UnixMilli()-t > retention.Milliseconds(), err
 }
 
-// retentionTime returns the time from which retention counts for a segment, ms: its largest
-// timestamp or, when there is none, when the file was last changed.
+// retentionTime returns the time from which retention counts for a segment, ms: the later of its
+// largest timestamp and the arrival of its last record. Without [LogConfig.CountsArrival] the
+// arrival counts only for a segment that has no timestamp.
 func (ss *segmentSet) retentionTime(s *segment.Segment) (int64, error) {
-	if t, err := s.LargestTimestamp(); err != nil || t >= 0 {
+	t, err := s.LargestTimestamp()
+	if err != nil || t >= 0 && !ss.config.Load().CountsArrival {
 		return t, err
 	}
-	info, err := ss.dir.fs.Stat(s.Path(segment.LogSuffix))
-	if err != nil {
-		return 0, fmt.Errorf("stat segment: %w", err)
-	}
-	return info.ModTime().UnixMilli(), nil
+	return max(t, ss.arrivals.by(ss.offsetAfter(s.Base))), nil
 }
 
 // discard renames the files of segments that readers no longer find, to be removed later. Readers

@@ -164,6 +164,9 @@ func (l *Log) takeBack(offset, known int64) (producers *producerReplay, err erro
 		producers, err = l.rebuildProducers(nil, known, known)
 	}
 	if err == nil {
+		err = l.segments.arrivals.truncate(offset)
+	}
+	if err == nil {
 		err = l.dir.syncNames() // else snapshots of what is cut could come back
 	}
 	if err == nil && l.epochs.update(l.epochs.get().TruncateEnd(known)) {
@@ -296,5 +299,5 @@ func (l *Log) complete() error {
 		return err
 	}
 	l.setSynced(l.End())
-	return nil
+	return l.saveArrivals()
 }

@@ -39,6 +39,9 @@ func encodeRecord(r *state.Record, broker int32) *kgo.Record {
 	if r.Kind == state.Move {
 		header = appendBounds(header, r.Bounds)
 	}
+	if r.Kind == state.Announce {
+		header = appendArrival(header, &r.Segment)
+	}
 	return newRecord(m, header)
 }
 
@@ -57,6 +60,22 @@ func newHeader(kind byte, s *Segment, epoch int32) []byte {
 
 func appendBounds(b []byte, bounds state.Bounds) []byte {
 	return append(appendInt64s(b, bounds.Version, bounds.Start, bounds.Floor), byte(bounds.Phase))
+}
+
+// appendArrival ends the header of a segment with its arrival, if that is known.
+func appendArrival(b []byte, s *Segment) []byte {
+	if s.Arrived == 0 {
+		return b
+	}
+	return appendInt64s(b, s.Arrived)
+}
+
+// decodeArrival reads what appendArrival has appended.
+func decodeArrival(b []byte) int64 {
+	if len(b) < 8 {
+		return 0
+	}
+	return int64At(b, 0)
 }
 
 func appendInt64s(b []byte, numbers ...int64) []byte {
@@ -172,6 +191,9 @@ func decodeHeader(b []byte, r *state.Record) (err error) {
 	}
 	r.Kind, r.Segment.Imported, r.Epoch = kind, b[1]&importedFlag != 0, int32(binary.BigEndian.Uint32(b[2:]))
 	r.Serving = b[1]&servingFlag != 0
+	if kind == state.Announce {
+		r.Segment.Arrived = decodeArrival(b[headerSize:])
+	}
 	if kind != state.Move {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/storage"
 	"ottla/internal/tiered/state"
 )
 
@@ -47,6 +48,31 @@ func TestRecordFormat(t *testing.T) {
 		if e, err := decodeEntry(encoded); e.applies || err == nil {
 			t.Errorf("kind %d is accepted with a truncated header", want.Kind)
 		}
+	}
+}
+
+// TestArrivalIsRecorded: an announcement, a snapshot and a manifest each have a segment's arrival.
+func TestArrivalIsRecorded(t *testing.T) {
+	r := sampleRecords()["0001ffffffff"]
+	r.Segment.Arrived = 4
+	if e, err := decodeEntry(encodeRecord(&r, 1)); err != nil || e.record.Segment.Arrived != 4 {
+		t.Errorf("the announcement has %+v: %v", e.record.Segment, err)
+	}
+	snapshot := sampleSnapshot
+	snapshot.Segments = []*Segment{&r.Segment}
+	if e, err := decodeEntry(new(snapshotEncoder).parts(&snapshot)[1]); err != nil || e.part.Segments[0].Arrived != 4 {
+		t.Errorf("the snapshot has %+v: %v", e.part, err)
+	}
+	encoded, _, err := newManifest(&r.Segment, 1, new(storage.Indexes))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := parseManifest(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := m.segment(r.Segment.SegmentName); err != nil || s.Arrived != 4 {
+		t.Errorf("the manifest has %+v: %v", s, err)
 	}
 }
 

@@ -134,7 +134,7 @@ func (r *round) run(from int64) error {
 		Settled:         from,
 	}
 	for i := 0; i < len(r.parts) && r.parts[i].Base < keys.Next(); {
-		j := i + compaction.Fit(r.parts[i:], r.log.Config().SegmentBytes)
+		j := i + r.countMerged(i)
 		if slices.ContainsFunc(r.path[i:j], func(s *Segment) bool { return s.CompactedFor(r.log.Epochs()) < keys.Next() }) { // else an earlier round came so far
 			if err := r.replace(i, j); err != nil {
 				return err
@@ -143,6 +143,16 @@ func (r *round) run(from int64) error {
 		i = j
 	}
 	return nil
+}
+
+// countMerged returns how many segments from index i on become one.
+func (r *round) countMerged(i int) int {
+	c := r.log.Config()
+	fit, first := compaction.Fit(r.parts[i:], c.SegmentBytes), r.path[i].RetentionTime(c.CountsArrival)
+	if n := slices.IndexFunc(r.path[i:i+fit], func(s *Segment) bool { return !c.ExpireTogether(first, s.RetentionTime(c.CountsArrival)) }); n > 0 {
+		return n
+	}
+	return fit
 }
 
 // aborted returns all aborted transactions that have, or had, records in the segments.
@@ -198,6 +208,7 @@ func (r *round) replace(i, j int) error {
 	defer e.Release()
 	e.Next, e.Indexes.Producers, e.Indexes.Epochs = r.parts[j-1].Next, x.Producers, x.Epochs
 	for k, s := range r.path[i:j] {
+		e.Arrived = max(e.Arrived, s.ArrivedBy())
 		for _, began := range s.Epochs {
 			if began.Offset >= r.parts[i+k].Next { // the log has other records from there on
 				break

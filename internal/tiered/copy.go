@@ -80,7 +80,7 @@ func isDue(log *storage.Log, offset int64, now time.Time) bool {
 // the upload fails or is fenced, nothing stays of it.
 func (t *Tier) copy(ctx context.Context, log *storage.Log, w writer, e *storage.Export, compactedTo int64) error {
 	s := &Segment{
-		SegmentName: nameOf(log), LastOffset: e.Next - 1, Size: e.Size(), MaxTimestamp: e.MaxTimestamp,
+		SegmentName: nameOf(log), LastOffset: e.Next - 1, Size: e.Size(), MaxTimestamp: e.MaxTimestamp, Arrived: e.Arrived,
 		NoneAborted: len(e.Indexes.Aborted) == 0, Changed: time.Now().UnixMilli(),
 	}
 	s.BaseOffset, s.ID = e.Base, uuid.Random()

@@ -75,6 +75,7 @@ type storedSegment struct {
 	Changed      int64            `json:"eventTimestampMs"`
 	Epochs       map[string]int64 `json:"segmentLeaderEpochs"`
 	NoneAborted  bool             `json:"txnIdxEmpty"`
+	Arrived      int64            `json:"arrivedMs,omitempty"` // only ottla stores it
 	// Of compacted topics, which only ottla stores.
 	CompactedTo int64 `json:"compactedTo,omitempty"`
 	CompactedIn int32 `json:"compactedIn,omitempty"`
@@ -108,7 +109,7 @@ func newManifest(s *Segment, broker int32, x *storage.Indexes) (encoded, indexes
 		m.Indexes.Aborted = &aborted
 	}
 	m.Segment = storedSegment{
-		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: broker, Changed: s.Changed,
+		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: broker, Changed: s.Changed, Arrived: s.Arrived,
 		Epochs: map[string]int64{}, NoneAborted: s.NoneAborted, CompactedTo: s.CompactedTo, CompactedIn: s.CompactedIn, CompactedBy: s.CompactedBy,
 	}
 	id := &m.Segment.ID
@@ -159,7 +160,7 @@ func (m *manifest) segment(name SegmentName) (*Segment, error) {
 	}
 	s := &Segment{
 		SegmentName: name, LastOffset: of.LastOffset, Size: m.Chunks.FileSize, MaxTimestamp: of.MaxTimestamp, NoneAborted: of.NoneAborted,
-		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, CompactedBy: of.CompactedBy, Changed: of.Changed,
+		CompactedTo: of.CompactedTo, CompactedIn: of.CompactedIn, CompactedBy: of.CompactedBy, Changed: of.Changed, Arrived: of.Arrived,
 	}
 	for text, offset := range of.Epochs {
 		epoch, err := strconv.ParseInt(text, 10, 32)

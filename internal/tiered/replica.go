@@ -44,7 +44,7 @@ func (t *Tier) snapshot(r Replica) *state.Replica {
 		Settings: state.Settings{
 			Enabled: c.Remote, CopyDisabled: c.CopyDisabled, Delete: c.CleanupDelete, Compact: c.CleanupCompact, Grace: t.grace(),
 			Total: state.Retention{Bytes: c.RetentionBytes, Age: c.Retention}, Local: state.Retention{Bytes: c.LocalRetentionBytes, Age: c.LocalRetention},
-			MinDirtyRatio: c.MinDirtyRatio, MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag,
+			MinDirtyRatio: c.MinDirtyRatio, MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, CountsArrival: c.CountsArrival,
 		},
 	}
 }

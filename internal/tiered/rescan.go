@@ -52,7 +52,11 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, w writer, res
 	}
 	slices.SortFunc(found, func(a, b *Segment) int { return cmp.Compare(a.Changed, b.Changed) }) // as they were recorded once
 	for _, s := range found {
-		s.Imported = restoring
+		// A restore is an arrival. Else a copy that is older than the retention would be deleted
+		// from the store as soon as it is restored.
+		if s.Imported, s.Arrived = restoring, s.ArrivedBy(); restoring {
+			s.Arrived = time.Now().UnixMilli()
+		}
 		if _, announced := settled[s.ID]; !announced { // without an epoch: this leader has not copied it
 			if err := t.o.Ledger.write(ctx, state.Record{Kind: state.Announce, Epoch: state.NoEpoch, Segment: *s}); err != nil {
 				return err

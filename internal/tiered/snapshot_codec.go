@@ -71,7 +71,7 @@ func (enc *snapshotEncoder) parts(s *state.Snapshot) (parts []*kgo.Record) {
 		parts, rises = append(parts, newRecord(updateOf(of, enc.broker), header)), rises[n:]
 	}
 	for _, segment := range s.Segments {
-		header := append(enc.header(segmentKind, segment, segment.CopiedIn), byte(segment.State))
+		header := appendArrival(append(enc.header(segmentKind, segment, segment.CopiedIn), byte(segment.State)), segment)
 		if segment.InGrace {
 			header[1] |= inGraceFlag
 		}
@@ -114,6 +114,7 @@ func decodePart(b []byte, value *state.Record) (*snapshotPart, error) {
 			return nil, fmt.Errorf("the header %q has the invalid state %d", headerKey, s.State)
 		}
 		s.Imported, s.InGrace = b[1]&importedFlag != 0, b[1]&inGraceFlag != 0
+		s.Arrived = decodeArrival(b[partSize+1:])
 		p.Segments = []*Segment{&s}
 	case summaryKind:
 		bounds, err := decodeBounds(b[partSize:])

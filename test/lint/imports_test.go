@@ -133,7 +133,7 @@ var mayImport = map[string]string{
 	"schema/validate":       "auth record schema schema/budget schema/registry/state",
 	"table/rows":            "record schema schema/typed schema/typedjson table",
 	"table":                 "objstore protocol schema",
-	"storage":               "record storage/compaction storage/integrity storage/iosched storage/journal storage/leaderepoch storage/producerstate storage/segment",
+	"storage":               "record storage/arrival storage/compaction storage/integrity storage/iosched storage/journal storage/leaderepoch storage/producerstate storage/segment",
 	"storage/producerstate": "record storage/segment",
 	"storage/compaction":    "record storage/segment",
 	"storage/segment":       "record storage/integrity storage/iosched",

@@ -9,7 +9,7 @@ import (
 )
 
 // pure lists the packages that are state machines: what they do depends on their input alone.
-var pure = []string{"internal/controller/balancer/planner", "internal/coordinator/group", "internal/coordinator/share", "internal/coordinator/streams", "internal/coordinator/txn", "internal/queue/state", "internal/replica/ages", "internal/replica/state", "internal/storage/compaction", "internal/storage/integrity", "internal/storage/leaderepoch", "internal/storage/producerstate", "internal/table/state", "internal/tiered/state"}
+var pure = []string{"internal/controller/balancer/planner", "internal/coordinator/group", "internal/coordinator/share", "internal/coordinator/streams", "internal/coordinator/txn", "internal/queue/state", "internal/replica/ages", "internal/replica/state", "internal/storage/arrival", "internal/storage/compaction", "internal/storage/integrity", "internal/storage/leaderepoch", "internal/storage/producerstate", "internal/table/state", "internal/tiered/state"}
 
 // TestPure: a state machine starts no goroutine, does no I/O, takes no lock, and is told the time.
 func TestPure(t *testing.T) {

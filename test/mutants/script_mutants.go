@@ -511,8 +511,20 @@ var scriptMutants = []mutant{
 		script: "creation-fails-then-removed.txt",
 	},
 	{
-		name: "a directory that a start could not open is never a stray", file: "internal/storage/dir.go",
-		old:    "d.noteLeftOut(tp)",
+		name: "a new replica begins the retention anew", file: "internal/replica/arrival.go",
+		old:    "if leader.End <= 0 {",
+		new:    "if true {",
+		script: "backfill-outlasts-moves.txt",
+	},
+	{
+		name: "retention goes by timestamps alone", file: "internal/storage/segment_set.go",
+		old:    "t >= 0 && !ss.config.Load().CountsArrival {",
+		new:    "t >= 0 {",
+		script: "backfill-outlasts-moves.txt",
+	},
+	{
+		name: "the empty directory of a failed creation outlasts a start", file: "internal/replica/strays.go",
+		old:    "d.dir.RemoveIfEmpty(tp)",
 		new:    "",
 		script: "creation-fails-then-restart.txt",
 	},

@@ -56,9 +56,9 @@ func Stored(static *config.Config, img *metadata.Image) func(topic string) stora
 func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfig {
 	policies := t.List("cleanup.policy")
 	l := storage.LogConfig{
-		SegmentBytes: t.Bytes("segment.bytes"), SegmentAge: t.Duration("segment.ms"), SegmentJitter: t.Duration("segment.jitter.ms"),
+		SegmentAge: t.Duration("segment.ms"), SegmentJitter: t.Duration("segment.jitter.ms"),
 		SegmentIndexBytes: t.Bytes("segment.index.bytes"), IndexInterval: t.Bytes("index.interval.bytes"),
-		RetentionBytes: t.Bytes("retention.bytes"), Retention: t.Duration("retention.ms"),
+		RetentionBytes: t.Bytes("retention.bytes"), Retention: t.Duration("retention.ms"), CountsArrival: c.Bool("ottla.retention.from.arrival"),
 		FlushMessages: t.Long("flush.messages"), FlushInterval: t.Duration("flush.ms"), FileDeleteDelay: t.Duration("file.delete.delay.ms"),
 		CleanupDelete: slices.Contains(policies, "delete"), CleanupCompact: slices.Contains(policies, "compact"),
 		DeleteRetention: t.Duration("delete.retention.ms"), MinDirtyRatio: t.Double("min.cleanable.dirty.ratio"),
@@ -66,15 +66,11 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 		Essential:            records.IsBrokerState(topic), // retention writes to __remote_log_metadata
 		ProducerIDExpiration: c.Duration("producer.id.expiration.ms"),
 	}
-	if !t.IsNull("internal.segment.bytes") {
-		l.SegmentBytes = t.Bytes("internal.segment.bytes")
-	}
+	l.SegmentBytes = segmentBytes(&l, t)
 	if l.FlushInterval < 0 { // the broker's keys allow it, and Kafka then never flushes by time
 		l.FlushInterval = math.MaxInt64
 	}
-	if l.CleanupCompact { // the segment that is written is not compacted
-		l.SegmentAge = min(l.SegmentAge, l.MaxCompactionLag)
-	}
+	setAgeLimits(&l, t)
 	l.HasStore = c.Bool("remote.log.storage.system.enable")
 	setRemote(&l, t)
 	return l

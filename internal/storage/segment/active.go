@@ -64,6 +64,10 @@ func newActive(f Files, c *Cache, interval, size int64) *Active {
 // the appender may call it.
 func (a *Active) FirstTimestamp() int64 { return a.firstTimestamp }
 
+// Appended returns when the last batch was appended; zero if none was since the segment was opened.
+// Only the appender may call it.
+func (a *Active) Appended() time.Time { return a.appended }
+
 // IndexBytes returns the size that the larger of the two indexes will have if the segment is sealed
 // now.
 func (a *Active) IndexBytes() int64 {

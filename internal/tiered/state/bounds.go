@@ -102,7 +102,7 @@ func (p *Partition) spans(r *Replica, from int64) (spans []LocalSegment) {
 			from = p.gap(r, from).To
 			continue
 		}
-		span := LocalSegment{Next: min(s.EndIn(r), r.LocalStart), Timestamp: s.timestamp()}
+		span := LocalSegment{Next: min(s.EndIn(r), r.LocalStart), Timestamp: s.RetentionTime(r.CountsArrival)}
 		if s.BaseOffset == from && s.LastOffset < span.Next {
 			span.Size = s.Size
 		}

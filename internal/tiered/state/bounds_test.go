@@ -139,3 +139,22 @@ func TestEmptySegmentExpiresWithNext(t *testing.T) {
 		t.Errorf("the start is %d, want 20", b.Start)
 	}
 }
+
+// TestRetentionCountsFromArrival: the records have timestamps of 0, and were copied at minute 50.
+func TestRetentionCountsFromArrival(t *testing.T) {
+	for _, c := range []struct {
+		counts             bool
+		arrived, keptUntil int64
+	}{{true, 40 * minute, 100 * minute}, {true, 0, 110 * minute}, {false, 40 * minute, 60 * minute}} {
+		f, r, s := newFixture(0), leaderFrom(10), span(0, 9)
+		f.now, s.Arrived = 50*minute, c.arrived
+		f.copied(s)
+		r.Total.Age, r.CountsArrival, r.Segments[0].Timestamp = time.Hour, c.counts, 1000*minute
+		for late, want := range []int64{0, 10} {
+			f.now = c.keptUntil + int64(late)
+			if b := f.pass(r); b.Start != want {
+				t.Errorf("%+v: at %d ms the start is %d, want %d", c, f.now, b.Start, want)
+			}
+		}
+	}
+}

@@ -15,6 +15,8 @@ type Settings struct {
 	Delete       bool // cleanup.policy contains delete
 	Compact      bool // cleanup.policy contains compact
 	Total, Local Retention
+	// CountsArrival is ottla.retention.from.arrival: see [Segment.RetentionTime].
+	CountsArrival bool
 	// Grace is how long condemned records are kept: ottla.remote.delete.delay.ms.
 	Grace time.Duration
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 
 	"ottla/internal/base/topicpartition"
@@ -58,11 +59,14 @@ type EpochStart struct {
 // Those of a [Partition] are immutable. Source: Kafka's RemoteLogSegmentMetadata.
 type Segment struct {
 	SegmentName
-	LastOffset   int64        // the segment that follows begins behind it
-	Size         int64        // bytes of records
-	MaxTimestamp int64        // ms; -1 if no record has one
-	Changed      int64        // when the state last changed, ms
-	Epochs       []EpochStart // leader epochs of the records, the first from BaseOffset on
+	LastOffset   int64 // the segment that follows begins behind it
+	Size         int64 // bytes of records
+	MaxTimestamp int64 // ms; -1 if no record has one
+	Changed      int64 // when the state last changed, ms
+	// Arrived is by when all records had arrived in the cluster, ms; 0 if the broker that copied
+	// them has not said so.
+	Arrived int64
+	Epochs  []EpochStart // leader epochs of the records, the first from BaseOffset on
 	// CompactedTo is of a compacted topic: a key that has a later record below this offset has none
 	// in the segment. 0: it may have old records of any key.
 	CompactedTo int64
@@ -84,10 +88,15 @@ type Segment struct {
 	InGrace bool
 }
 
-// timestamp returns the time from which retention counts for a segment, ms.
-func (s *Segment) timestamp() int64 {
-	if s.MaxTimestamp < 0 {
-		return s.Changed
+// ArrivedBy returns a time by which all records of a segment had arrived in the cluster, ms.
+func (s *Segment) ArrivedBy() int64 { return cmp.Or(s.Arrived, s.Changed) }
+
+// RetentionTime returns the time from which retention counts for a segment, ms: the later of its
+// largest timestamp and its arrival. Without countsArrival the arrival counts only for a segment
+// that has no timestamp.
+func (s *Segment) RetentionTime(countsArrival bool) int64 {
+	if s.MaxTimestamp >= 0 && !countsArrival {
+		return s.MaxTimestamp
 	}
-	return s.MaxTimestamp
+	return max(s.MaxTimestamp, s.ArrivedBy())
 }

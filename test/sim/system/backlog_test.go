@@ -184,7 +184,7 @@ type segmentFile struct {
 	base, next int64
 	batches    [][]byte
 	bytes      int64
-	newest     time.Time // the largest timestamp
+	newest     time.Time // the largest timestamp, or the last write if that is later: no record arrived after it
 	isSynced   bool      // a power failure would leave the file whole
 }
 
@@ -220,6 +220,9 @@ func readSegmentFile(disk, synced *vfs.Mem, f file, base int64) segmentFile {
 		if s.next = h.NextOffset(); h.MaxTimestamp > s.newest.UnixMilli() {
 			s.newest = time.UnixMilli(h.MaxTimestamp)
 		}
+	}
+	if info, err := disk.Stat(f.path); err == nil && info.ModTime().After(s.newest) {
+		s.newest = info.ModTime()
 	}
 	info, err := synced.Stat(f.path)
 	s.isSynced = err == nil && info.Size() == f.size

@@ -245,8 +245,8 @@ func drawSkew(d *draw) string {
 	return fmt.Sprintf("by=%s for=%v", pick(d, "-24h", "-10s", "10s", "20m"), d.span())
 }
 
-// skewProducers sets the producers' clock off "by" some time, and then back. Retention, compaction
-// and segment rolls go by the timestamps of records.
+// skewProducers sets the producers' clock off "by" some time, and then back. Segment rolls go by
+// the timestamps of records, and so does retention if they are later than the arrival.
 func skewProducers(r *run, s step) {
 	add := func(d time.Duration) {
 		r.mu.Lock()

@@ -64,6 +64,7 @@ var menu = []operation{
 	{"schema-commands", clientOp, 0, "other", nil, checkSchemaCommands},
 	{"await-level", clientOp, 0, "", nil, awaitLevel},
 	{"expect-purged", clientOp, 0, "", nil, expectPurged},
+	{"expect-expiry", clientOp, 0, "topic for", nil, expectExpiry},
 	{"pad-ledger", clientOp, 0, "for every", nil, padLedger},
 	{"consume-session", clientOp, 0, "topic", nil, consumeInSession},
 	{"read-slowly", clientOp, 0, "topic node for", nil, readSlowly},

@@ -245,7 +245,7 @@ func (e *entry) mayBeDeleted(now time.Time) bool {
 		return false
 	}
 	for _, a := range settings["retention.ms"].values {
-		if limit := number(a.value); limit >= 0 && a.lastInForce(now).Sub(e.timestamp).Milliseconds() >= limit {
+		if limit := number(a.value); limit >= 0 && a.lastInForce(now).Sub(e.retainedSince()).Milliseconds() >= limit {
 			return true
 		}
 	}
