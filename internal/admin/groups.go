@@ -62,6 +62,8 @@ type GroupDetail struct {
 	DeadLetters *DeadLetters `json:"dead_letters,omitempty" doc:"of a share group that has a dead-letter topic"`
 	ReplaysOf   string       `json:"replays_of,omitempty" doc:"the share group whose replays keep their progress in this group, which has no lag"`
 
+	Missed []MissedJobs `json:"missed,omitempty" doc:"records that were removed before a share group had finished them"`
+
 	gone bool // the coordinator no longer has the group
 }
 

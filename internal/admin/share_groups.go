@@ -89,6 +89,7 @@ func (c *Cluster) addQueues(ctx context.Context, g *GroupDetail) {
 		if resp, ok := answer.(*protocol.DescribeQueuesResponse); err == nil && ok && resp.ErrorCode == 0 {
 			setQueues(topics, resp.Partitions)
 			g.addDeadLetters(resp)
+			g.addMissed(resp.Missed)
 		}
 	}
 }

@@ -90,6 +90,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.AlterTableKey:         new(protocol.AlterTableRequest),
 			protocol.ReportAuditKey:        new(protocol.ReportAuditRequest),
 			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
+			protocol.WriteHoldsKey:         new(protocol.WriteHoldsRequest),
 			protocol.EndSessionKey:         new(protocol.EndSessionRequest),
 		}[api.Key]
 	}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/audit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/autocreate"
+	"ottla/internal/broker/holds"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/broker/lag"
 	"ottla/internal/broker/lifecycle"
@@ -66,6 +67,7 @@ type Services struct {
 	SchemasAPI   *rest.Handler       // likewise
 	Mirrors      *mirror.Service
 	Tables       *tablehost.Service
+	Readers      *holds.Readers
 	Validator    *validate.Validator // also without a registry, to refuse what it cannot check
 }
 

@@ -30,10 +30,25 @@ func (b *Broker) describeQueues(ctx context.Context, req *protocol.DescribeQueue
 		}
 	}
 	resp.DeadLetters = b.describeDeadLetters(auth.Quietly(ctx), req.Group, lettersErr)
+	resp.Missed = b.missedJobs(auth.Quietly(ctx), req.Group)
 	if replayed, ok := b.view.Image().ReplayedGroup(req.Group); ok {
 		resp.ReplaysOf = replayed
 	}
 	return resp
+}
+
+// missedJobs returns [protocol.DescribeQueuesResponse].Missed.
+func (b *Broker) missedJobs(ctx context.Context, group string) (all []protocol.MissedJobs) {
+	img, reader := b.view.Image(), protocol.Reader{Kind: protocol.QueueReader, Name: group}
+	for key, hold := range img.Holds() {
+		if key.Reader != reader || hold.Missed.Records == 0 || img.Partition(key.TopicID, key.Partition).Leader != b.view.NodeID {
+			continue
+		}
+		if topic := img.Topic(key.TopicID).Name; b.authorizer.AllowsTopic(ctx, auth.Describe, topic) {
+			all = append(all, protocol.MissedJobs{Topic: topic, Partition: key.Partition, Miss: hold.Missed})
+		}
+	}
+	return all
 }
 
 // describeDeadLetters returns [protocol.DescribeQueuesResponse].DeadLetters. failure is that of the

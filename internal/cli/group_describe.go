@@ -181,6 +181,9 @@ func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	if g.DeadLetters != nil {
 		writeDeadLetters(w, g.Name, g.DeadLetters)
 	}
+	for _, m := range g.Missed {
+		fmt.Fprintf(w, "missed %s: removed before the group had finished them\n", m)
+	}
 	switch {
 	case members && len(g.Members) > 0 && g.Members[0].Tasks != nil:
 		streamsMemberListing.table(w, g.Members, wide)

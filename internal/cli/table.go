@@ -71,7 +71,7 @@ func (a *app) tablePause() *cobra.Command {
 			if err := c.Pause(ctx, t.Name); err != nil {
 				return err
 			}
-			return a.showLine(TableChanged{Name: t.Name}, t.Name, "paused table "+t.Name+"; resume it before retention deletes what it has not read")
+			return a.showLine(TableChanged{Name: t.Name}, t.Name, "paused table "+t.Name)
 		}),
 	})
 }

@@ -235,8 +235,8 @@ func (t *table) find(name string) *Key {
 }
 
 var (
-	brokerTable        = newTable(brokerKeys, coordinatorKeys, securityKeys, authorizerKeys, remoteMetadataKeys, ottlaKeys, icebergKeys)
-	topicTable         = newTable(topicKeys, validationKeys)
+	brokerTable        = newTable(brokerKeys, coordinatorKeys, securityKeys, authorizerKeys, remoteMetadataKeys, ottlaKeys, icebergKeys, holdBrokerKeys)
+	topicTable         = newTable(topicKeys, validationKeys, holdTopicKeys)
 	groupTable         = newTable(groupKeys)
 	clientMetricsTable = newTable(clientMetricsKeys)
 )

@@ -40,6 +40,7 @@ var handlers = map[kmsg.Key]handler{
 	protocol.AlterMirrorKey:         by((*turn).alterMirror),
 	protocol.ReportMirrorKey:        by((*turn).reportMirror),
 	protocol.WriteTableKey:          by((*turn).writeTable),
+	protocol.WriteHoldsKey:          by((*turn).writeHolds),
 	protocol.EndSessionKey:          by((*turn).endSession),
 }
 

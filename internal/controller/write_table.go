@@ -83,6 +83,8 @@ func (t *turn) changeTable(req *protocol.WriteTableRequest) (*protocol.Table, er
 		return t.swapPointer(*current, req)
 	case protocol.RebuildTable, protocol.FinishRebuild, protocol.CancelRebuild, protocol.EndRebuild:
 		return t.rebuildTable(*current, req)
+	case protocol.MarkCompacted:
+		return t.markCompacted(*current, req.Table.Compacted)
 	case protocol.DeleteTable:
 		t.emit(metadata.TableRecord(name, nil))
 		return current, nil
@@ -226,6 +228,15 @@ func (t *turn) swapPointer(table protocol.Table, req *protocol.WriteTableRequest
 		return nil, tableChanged(&table)
 	}
 	table.Pointer = next
+	return t.setTable(table)
+}
+
+// markCompacted keeps the first range. The version stays, so that the writer's turn can commit.
+func (t *turn) markCompacted(table protocol.Table, compacted protocol.TableCompacted) (*protocol.Table, error) {
+	if !table.Compacted.IsZero() || !t.image().Supports(protocol.OttlaVersion4) {
+		return &table, nil
+	}
+	table.Compacted = compacted
 	return t.setTable(table)
 }
 

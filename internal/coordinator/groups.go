@@ -16,6 +16,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/coordinator/group"
 	"ottla/internal/coordinator/runner"
+	"ottla/internal/coordinator/share"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
@@ -42,6 +43,9 @@ type Options struct {
 	// MeasureLogs asks the leaders of partitions for their ranges, until ctx ends. Only [Groups]
 	// needs it.
 	MeasureLogs func(ctx context.Context, partitions MeasureLogs) LogRanges
+	// Hold makes retention wait at the offsets where share-partitions are about to start, which may
+	// be [share.Unknown]. It returns within seconds, and may be nil. Only [Groups] needs it.
+	Hold func(ctx context.Context, starts map[share.Key]int64)
 }
 
 // The argument and the result of [Options.MeasureLogs].
@@ -70,6 +74,9 @@ type Groups struct {
 	logger       *slog.Logger
 	unconfirmed  UnconfirmedLog
 	config       atomic.Pointer[config.Config]
+
+	shareChanges *courier[*group.ChangeShareState] // by partition
+	hold         func(context.Context, map[share.Key]int64)
 }
 
 // NewGroups returns a coordinator that leads nothing. Apply tells it what to lead, Close ends it.
@@ -81,6 +88,7 @@ func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
 	}
 	g.config.Store(o.Config)
 	g.matches, g.creations, g.measurements = newCourier(g.match), newCourier(g.create), newCourier(g.measure)
+	g.shareChanges, g.hold = newCourier(g.holdAndChange), o.Hold
 	g.runner = runner.New(runner.Options[group.Op]{
 		NodeID: o.NodeID, Topic: records.GroupTopic, Find: o.Log, Decode: records.DecodeGroup, Perform: g.perform, Writes: group.Op.Writes, Settings: settingsOf(o.Config), Logger: o.Logger,
 		Ledgers: o.Ledgers, Kinds: group.Kinds[:], IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
@@ -117,13 +125,14 @@ func (g *Groups) Close() {
 	g.matches.close()
 	g.creations.close()
 	g.measurements.close()
+	g.shareChanges.close()
 }
 
 // perform starts a task of a partition's machine. It does not block.
 func (g *Groups) perform(partition, _ int32, task any) {
 	switch task := task.(type) {
 	case *group.ChangeShareState:
-		g.changeShareState(partition, task)
+		g.shareChanges.send(partition, task)
 	case group.JoinTxn:
 		g.join(partition, task)
 	case group.ReportLostMarker:

@@ -19,7 +19,7 @@ func isHarmless(response any) bool {
 		return r.ErrorCode == 0
 	case *kmsg.StreamsGroupHeartbeatResponse:
 		return r.ErrorCode == 0
-	case nil, txn.NeedProducerID, []GroupStatus, TransactionStatus:
+	case nil, txn.NeedProducerID, []GroupStatus, []QueueStatus, TransactionStatus:
 		return true
 	}
 	return false

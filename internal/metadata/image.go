@@ -63,6 +63,9 @@ type Image struct {
 	tokenGroups   persistent.SortedMap[string, []string] // by token id; only of tokens that exist
 	endedSessions persistent.SortedMap[string, int64]    // when each began, by its id
 	firstIDs      persistent.SortedMap[int64, int64]     // see first_producer_ids.go; it always has allTopics
+
+	holds     persistent.SortedMap[protocol.HoldKey, protocol.Hold]
+	holdBytes int64 // see HoldBytes
 }
 
 // Empty is the image of an empty log.
@@ -88,6 +91,7 @@ var Empty = &Image{
 	tokenGroups:    persistent.NewSortedMap[string, []string](nil),
 	endedSessions:  persistent.NewSortedMap[string, int64](nil),
 	firstIDs:       persistent.NewSortedMap(map[int64]int64{allTopics: 0}),
+	holds:          persistent.NewSortedMapFunc[protocol.HoldKey, protocol.Hold](compareHoldKeys, nil),
 }
 
 // MetadataVersion returns the finalized level of metadata.version, or 0.

@@ -25,7 +25,7 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 }
 
 // replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
-// lineage, the groups of a token, an ended session, or an owner.
+// hold, a lineage, the groups of a token, an ended session, or an owner.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -36,6 +36,9 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if name, ok := strings.CutPrefix(r.Name, tablePrefix); ok && resource == levelResource {
 		return d.setTable(name, r.Value)
+	}
+	if key, ok := strings.CutPrefix(r.Name, holdPrefix); ok && resource == levelResource {
+		return d.setHold(key, r.Value)
 	}
 	if key, ok := strings.CutPrefix(r.Name, lineagePrefix); ok && resource == levelResource {
 		return d.setLineage(key, r.Value)

@@ -38,6 +38,9 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 	for t := range img.Tables() {
 		emit(TableRecord(t.Spec.Name, t))
 	}
+	for k, h := range img.Holds() {
+		emit(HoldRecord(k, &h))
+	}
 	for r, config := range img.Configs() {
 		for _, key := range slices.Sorted(maps.Keys(config)) {
 			value := config[key]

@@ -84,6 +84,7 @@ func (d *Delta) setTable(name string, value *string) error {
 	if d.others = true; t == nil {
 		d.next.tables = d.next.tables.Delete(name)
 		d.disown(TableObject(name))
+		d.deleteTableHolds(name)
 	} else {
 		mark(&d.objects, TableObject(name))
 		d.next.tables = d.next.tables.Set(name, t)

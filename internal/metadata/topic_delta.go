@@ -66,6 +66,7 @@ func (d *Delta) deleteTopic(id uuid.UUID) error {
 	c.deleted, c.partitions = true, nil
 	d.deleteConfig(TopicResource(c.name()))
 	d.disown(Object{topicClass, c.name()})
+	d.deleteTopicHolds(id)
 	d.noteLostBatches(c.name(), allPartitions)
 	return nil
 }

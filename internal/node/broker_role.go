@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/broker"
 	"ottla/internal/broker/autocreate"
+	"ottla/internal/broker/holds"
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/broker/reach"
 	"ottla/internal/broker/report"
@@ -27,6 +28,7 @@ type brokerRole struct {
 	isr       *report.ISRChanges
 	placed    *report.Placements
 	handlers  *broker.Broker
+	holds     *holds.Keeper
 	// schemaRegistryURL is empty without a schema registry.
 	schemaRegistryURL string
 
@@ -50,6 +52,8 @@ func newBrokerRole(n *Node) *brokerRole {
 	b.ProducerIDs = lifecycle.NewProducerIDs(b.lifecycle)
 	b.Topics = autocreate.New(n.view, b.forwarder.Forward, n.logger)
 	n.dirs.Confirmer.Barrier, n.dirs.Confirmer.LeaderEpoch = lifecycle.NewBarrier(b.lifecycle).Await, b.leaderEpochOf
+	b.Readers, b.holds = holds.NewReaders(n.view), b.newHoldKeeper()
+	n.dirs.Confirmer.Needed = b.Readers.Needed
 	return b
 }
 

@@ -69,6 +69,7 @@ var services = []func(*brokerRole, context.Context) (service, error){
 	(*brokerRole).startSchemaRegistry,
 	(*brokerRole).startMirrors,
 	(*brokerRole).startTables,
+	(*brokerRole).startHolds,
 	(*brokerRole).startStatus,
 }
 
@@ -180,6 +181,7 @@ func (b *brokerRole) startGroups(context.Context) (service, error) {
 	o := b.coordinatorOptions()
 	b.Lags = lag.NewMeter(b.node.view, b.Replicas, b.node.peers)
 	o.CreateTopics, o.MeasureLogs = b.Topics.Create, b.Lags.Ranges
+	o.Hold = b.holds.Lower
 	g := coordinator.NewGroups(o, b.Transactions, b.Shares)
 	b.Groups = g
 	return service{apply: g.Apply, configure: g.Configure, close: bounded("the groups", g.Close)}, nil
@@ -195,7 +197,7 @@ func (b *brokerRole) startQueues(context.Context) (service, error) {
 		},
 		Ask: b.Shares.Ask, DeadLetterTopic: deadLetters.Topic, Settings: b.queueSettings(metadata.Empty),
 		MaxSessions: n.view.Static.Int("group.share.max.share.sessions"), Memory: capacity.Queues.Share(n.view.MemoryLimit()),
-		Barrier: n.dirs.Confirmer.Barrier, Logger: n.loggers.Named("coordinator"),
+		Barrier: n.dirs.Confirmer.Barrier, Missed: b.holds.Missed, Logger: n.loggers.Named("coordinator"),
 	})
 	return service{apply: b.configureQueues, close: bounded("the queues", b.Queues.Close), metrics: []prometheus.Collector{b.Queues}}, nil
 }

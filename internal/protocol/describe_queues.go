@@ -37,6 +37,8 @@ type DescribeQueuesResponse struct {
 	DeadLetters DescribedDeadLetters `own:"added"`
 	// ReplaysOf is the share group with a dead-letter topic whose [ReplayGroup] this is, if any.
 	ReplaysOf string `own:"added"`
+	// Missed is what the group has missed in the partitions that the broker leads.
+	Missed []MissedJobs `own:"added"`
 }
 
 // DescribedDeadLetters say where the dead letters of a share group go.

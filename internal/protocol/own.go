@@ -46,6 +46,7 @@ const (
 	DescribeAuditKey
 	EndSessionKey
 	DescribeRulesKey
+	WriteHoldsKey
 	endOfOwnKeys
 )
 
@@ -86,6 +87,7 @@ var ownAPIs = map[int16]ownAPI{
 	ReportAuditKey:   ownRequest[ReportAuditRequest](),
 	DescribeAuditKey: ownRequest[DescribeAuditRequest](),
 	EndSessionKey:    ownRequest[EndSessionRequest](),
+	WriteHoldsKey:    ownRequest[WriteHoldsRequest](),
 }
 
 type ownAPI struct {

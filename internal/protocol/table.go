@@ -109,17 +109,31 @@ type Table struct {
 	// Level is that of ottla.version when the table was created, or 0 if that was below 3. A table
 	// keeps the columns that its level gives a record.
 	Level OttlaVersion `json:"level,omitempty" own:"added"`
-	// Version rises with each change, except those of Pointer.
+	// Version rises with each change, except those of Pointer and Compacted.
 	Version int64      `json:"version"`
 	Pause   TablePause `json:"pause,omitzero"`
 	// Accepted are the latest pauses that a user has answered with their remedy, oldest first and
 	// without their messages.
 	Accepted []TablePause `json:"accepted,omitempty"`
 	Rebuild  TableRebuild `json:"rebuild,omitzero" own:"added"`
+	// Compacted is the first range of which an append table lacks rows. It needs level 4 of
+	// ottla.version.
+	Compacted TableCompacted `json:"compacted,omitzero" own:"added"`
 	// Pointer is the location of the current metadata file in the built-in catalog. It is empty
 	// before the first commit, and with an external catalog.
 	Pointer string `json:"pointer,omitempty"`
 }
+
+// A TableCompacted is a range of offsets, from From up to To, of which compaction had removed
+// records before a table read them.
+type TableCompacted struct {
+	Partition int32 `json:"partition"`
+	From      int64 `json:"from"`
+	To        int64 `json:"to"`
+}
+
+// IsZero reports whether there is no such range.
+func (c TableCompacted) IsZero() bool { return c.To == 0 }
 
 // IsPaused reports whether nothing may be committed to the table.
 func (t *Table) IsPaused() bool { return t.Pause.Cause != "" }
@@ -218,6 +232,9 @@ const (
 	FinishRebuild TableOp = "finish-rebuild"
 	CancelRebuild TableOp = "cancel-rebuild"
 	EndRebuild    TableOp = "end-rebuild" // only for the table's writer
+
+	// MarkCompacted sets Compacted. It needs level 4, and is only for the table's writer.
+	MarkCompacted TableOp = "compacted"
 )
 
 // An AlterTableRequest is a client's change of a table. The broker authorizes it, and sends the

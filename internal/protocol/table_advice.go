@@ -1,5 +1,7 @@
 package protocol
 
+import "fmt"
+
 // Advice returns what a user can do about the table's pause, its rebuild or its inexact rows, in
 // sentences; empty if there is nothing to do.
 func (t *Table) Advice() string {
@@ -10,6 +12,9 @@ func (t *Table) Advice() string {
 		return "Readers keep the old rows until the rebuild has read the topic."
 	case t.IsRebuilding():
 		return "Readers keep the old rows until the rebuild ends. " + t.resendAdvice() + " " + t.command("rebuild", "--cancel") + " continues with the old rows."
+	case !t.Compacted.IsZero():
+		return fmt.Sprintf("Compaction has removed records before the table had them, first among offsets %d to %d of partition %d. The table lacks their rows.",
+			t.Compacted.From, t.Compacted.To-1, t.Compacted.Partition)
 	case t.IsInexact():
 		return "A record was skipped or a difference accepted, so the table may differ from its source. " + t.equalAdvice()
 	}
@@ -29,7 +34,7 @@ func (t *Table) pauseAdvice() string {
 	const inexact = ", and the table then says that it is inexact. "
 	switch t.Pause.Cause {
 	case TableByUser:
-		return resume + " continues. Retention does not wait for the table."
+		return resume + " continues."
 	case TableGap:
 		return accept + " continues without the deleted records" + inexact + t.equalAdvice()
 	case TableMissedTombstones:

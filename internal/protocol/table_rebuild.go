@@ -26,10 +26,10 @@ func (p TablePause) Lossy() bool {
 }
 
 // IsInexact reports whether the rows that readers see may differ from the source, because a user
-// has skipped or accepted something.
+// has skipped or accepted something, or compaction has passed an append table.
 func (t *Table) IsInexact() bool {
 	if t.IsRebuilding() {
 		return slices.ContainsFunc(t.Rebuild.Accepted, TablePause.Lossy)
 	}
-	return slices.ContainsFunc(t.Accepted, TablePause.Lossy)
+	return !t.Compacted.IsZero() || slices.ContainsFunc(t.Accepted, TablePause.Lossy)
 }

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/duty"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
 )
 
@@ -56,6 +57,7 @@ type partition struct {
 		archiveFails bool     // its last letterAttempts have failed
 		lookingAhead bool     // a goroutine keeps holdUp up to date
 		holdUp       HoldUp
+		missed       protocol.Miss // what the next write skips
 
 		chunk   *chunk // what was read last, while it has records to acquire
 		reading bool   // a fetch reads the next chunk
@@ -105,6 +107,7 @@ func (p *partition) lock() {
 		p.keepLocked(nil)
 	}
 	start, _ := p.log.Bounds(false)
+	p.noteMissedLocked(start)
 	p.mu.state.SkipTo(start)
 	p.weighLocked()
 }

@@ -27,6 +27,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
 	"ottla/internal/storage"
 )
@@ -67,6 +68,9 @@ type Options struct {
 	// Barrier returns nil once [Set.Configure] has been given all settings that the controllers had
 	// committed when the call began. It returns an error if it cannot show that in bounded time.
 	Barrier func(ctx context.Context) error
+	// Missed records that records were deleted before a group had finished them. It returns within
+	// seconds, and may be nil.
+	Missed func(context.Context, share.Key, protocol.Miss)
 	// Settings returns those of a group, until [Set.Configure] is called.
 	Settings    func(group string) Settings
 	MaxSessions int // group.share.max.share.sessions

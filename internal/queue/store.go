@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
 )
 
@@ -105,8 +106,11 @@ func (p *partition) store(stateEpoch int32) error {
 	}
 	changes, receipt, anchors := p.mu.state.TakeChanges(), p.mu.unwritten, p.mu.unanchored
 	p.mu.writing, p.mu.unwritten = receipt, new(Receipt)
+	missed := p.mu.missed
+	p.mu.missed = protocol.Miss{}
 	p.mu.Unlock()
 
+	p.reportMissed(missed)
 	if err := p.writeState(stateEpoch, changes); err != nil {
 		if p.ctx.Err() == nil {
 			p.warn("the state of a share group was not stored; records in flight will be delivered again", err)

@@ -34,7 +34,8 @@ func (d *Dir) start() context.Context {
 	d.workers.Go(func() { repeat(ctx, d.o.RetentionInterval, &d.tasks.retention, d.retain) })
 	evictor := &evictor{Dir: d, wake: make(chan struct{}, 1)}
 	d.workers.Go(func() { evictor.run(ctx) })
-	space := &spaceWatch{Dir: d, evictor: evictor}
+	space := &spaceWatch{Dir: d, evictor: evictor, ranShort: make(chan struct{}, 1)}
+	d.workers.Go(func() { d.overrideHolds(ctx, space.ranShort) })
 	space.look() // before the first append
 	d.workers.Go(func() { every(ctx, spaceInterval, space.look) })
 	d.workers.Go(func() { every(ctx, syncReport, d.slowDiskReporter()) })
@@ -132,6 +133,9 @@ func (d *Dir) retain(ctx context.Context) (failure error) {
 			continue
 		}
 		e, err := l.chooseExpired(now, hw[l.tp])
+		if err == nil {
+			e, err = basis.hold.limitExpiry(e)
+		}
 		report(l, 0, err)
 		if e.local > 0 {
 			chosen = append(chosen, choice{basis, e})

@@ -118,7 +118,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 		if !ok || !l.Config().CleanupCompact || l.dir.usable() != nil || l.remote.IsTiered() && !l.remote.mayCompact.Load() {
 			continue
 		}
-		dirty, err := l.dirt(now, hw[l.tp])
+		dirty, err := basis.hold.limitDirt(now, hw[l.tp])
 		err = cmp.Or(err, l.rollForCompaction(now)) // for the next pass, when the segment is sealed
 		dirty.basis, owed[l] = basis, dirty.due || err != nil
 		switch {

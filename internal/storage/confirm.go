@@ -21,6 +21,9 @@ type Confirmer struct {
 	// false if the log does not follow the metadata: then its settings may be of any age. It must
 	// not block.
 	LeaderEpoch func(*Log) (epoch int32, serves bool)
+	// Needed returns the first offset of a log that a table or a share group still needs, by the
+	// metadata; false if nothing waits for one. It must not block, and may be nil.
+	Needed func(*Log) (from int64, ok bool)
 }
 
 // standalone is the Confirmer of logs that belong to no cluster, whose settings are always current.
@@ -29,24 +32,29 @@ var standalone = &Confirmer{
 	LeaderEpoch: func(*Log) (int32, bool) { return 0, true },
 }
 
-// A Basis is the settings and the leader epoch that a log had when deletions were chosen.
+// A Basis is the settings, the leader epoch and the hold that a log had when deletions were chosen.
 type Basis struct {
 	confirmer *Confirmer
 	log       *Log
 	config    *LogConfig // compared by identity, so that a change that was taken back counts
 	epoch     int32
+	hold      Hold
 }
+
+// Hold returns the hold by which deletions are to be chosen.
+func (b Basis) Hold() Hold { return b.hold }
 
 // Basis returns the present basis of a log. The caller reads the settings and the role that it
 // chooses by after this call. If ok is false, nothing may be chosen.
 func (c *Confirmer) Basis(l *Log) (b Basis, ok bool) {
 	epoch, ok := c.LeaderEpoch(l)
-	return Basis{confirmer: c, log: l, config: l.Config(), epoch: epoch}, ok
+	return Basis{confirmer: c, log: l, config: l.Config(), epoch: epoch, hold: c.holdOf(l)}, ok
 }
 
-// Holds reports whether the log's settings and leader epoch have not changed since b was taken.
-// That confirms a choice only if a Barrier began and ended after the choice.
+// Holds reports whether the log's settings and leader epoch have not changed since b was taken,
+// and its hold keeps no more than it did. That confirms a choice only if a Barrier began and ended
+// after the choice.
 func (b Basis) Holds() bool {
 	now, ok := b.confirmer.Basis(b.log)
-	return ok && now == b
+	return ok && now.config == b.config && now.epoch == b.epoch && now.hold.Limit() >= b.hold.Limit()
 }

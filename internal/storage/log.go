@@ -135,6 +135,8 @@ type Log struct {
 	queued   queuedFlush
 	flushErr duty.LastError // of the flusher's last sync
 
+	heldBack [cleanups]atomic.Pointer[HeldBack] // see HeldBack
+
 	// foundFlushed is flushedTo as recovery has found it. The invariants of a flush hold from there
 	// on, since files below it may have been missing or corrupt. The flush lock guards it.
 	foundFlushed int64

@@ -49,6 +49,7 @@ type space struct {
 	// essential is the same for the records of logs that are Essential.
 	essential atomic.Pointer[atomic.Int64]
 	cache     atomic.Pointer[CacheSpace] // nil: none
+	short     atomic.Bool                // the disk runs short, which overrides a [Hold]
 }
 
 // bound sets how many bytes the records of clients, and of Essential logs, may take, if there is a
@@ -127,6 +128,8 @@ type spaceWatch struct {
 	*Dir
 	evictor *evictor
 	quiet   int // looks in a row that found room
+
+	ranShort chan struct{} // one slot; see noteShort
 }
 
 func (w *spaceWatch) look() {
@@ -147,6 +150,7 @@ func (w *spaceWatch) look() {
 	}
 	free += uint64(evicted)
 	w.crowded.Store(free+uint64(cached) < total/100*15)
+	w.noteShort(total, int64(free)+cached-reserve, refused != nil)
 	left, margin := int64(free)-reserve, reserve/4
 	if w.full.Load() && left < margin {
 		left = 0 // else it would be full again at once

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"ottla/internal/objstore"
+	"ottla/internal/protocol"
 	"ottla/internal/schema"
 )
 
@@ -130,6 +131,8 @@ type Controller interface {
 	// EndRebuild reports that readers have the rows of t.Rebuild. The error is [ErrConflict] if the
 	// table has another one.
 	EndRebuild(ctx context.Context, t *Definition) error
+	// MarkCompacted makes an append table inexact, since it lacks the rows of some records.
+	MarkCompacted(ctx context.Context, t *Definition, c protocol.TableCompacted) error
 }
 
 // Stores gives access to the placement of a table. Its methods send no requests.

@@ -51,6 +51,10 @@ type Engine interface {
 	// Status returns the status of an assigned table by its id; false if nothing is known yet. It
 	// must not block.
 	Status(id string) (Status, bool)
+	// Needed returns the first offset of each partition that an assigned table may still read. It
+	// returns nil if that is not known, or the table is assigned in another version. It must not
+	// block.
+	Needed(t *Definition) []int64
 	// Due returns the writing of the assigned tables that are not paused. It must not block.
 	Due() []duty.Work
 	// Preview samples the topic of a table that does not exist yet. It writes nothing, and takes a

@@ -20,6 +20,8 @@ type Replica struct {
 	LeaderEpoch   int32
 	HighWatermark int64
 	LastStable    int64 // no transaction is open below it, whether its records are condemned or not
+	// Hold is that of the log's [storage.Basis].
+	Hold storage.Hold
 	// Unchanged reports whether the log's settings, the leader epoch and the grace time are still
 	// those from before the other fields were read.
 	Unchanged func() bool
@@ -37,7 +39,7 @@ func (t *Tier) grace() time.Duration {
 // snapshot describes a replica to its state machine, without the segments.
 func (t *Tier) snapshot(r Replica) *state.Replica {
 	log, c, marks := r.Log, cmp.Or(r.Config, r.Log.Config()), r.Log.Compaction().Marks()
-	return &state.Replica{
+	s := &state.Replica{
 		Lineage: log.Epochs(), Leads: r.Leads, Epoch: r.LeaderEpoch, HighWatermark: r.HighWatermark,
 		Decided: log.VerifiedStart(), First: log.StartOffset(), LocalStart: log.LocalStart(), End: log.End().Offset,
 		Damaged: len(log.Integrity().Ranges) > 0, CompactedTo: log.Compaction().CompactedTo(), Rewritten: marks.Compacted, Purged: marks.Purged,
@@ -47,6 +49,8 @@ func (t *Tier) snapshot(r Replica) *state.Replica {
 			MinDirtyRatio: c.MinDirtyRatio, MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, CountsArrival: c.CountsArrival,
 		},
 	}
+	s.Total.Hold = state.Hold{IsSet: true, From: r.Hold.Limit()}
+	return s
 }
 
 // fullSnapshot is snapshot with the segments of a leader. Errors are those of the disk.
@@ -69,7 +73,9 @@ func (t *Tier) plan(r Replica) (state.Plan, error) {
 	if err != nil {
 		return state.Plan{}, err
 	}
-	return query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) state.Plan { return p.Next(s, time.Now().UnixMilli()) }), nil
+	plan := query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) state.Plan { return p.Next(s, time.Now().UnixMilli()) })
+	t.noteHeldBack(r, s, &plan)
+	return plan, nil
 }
 
 // work is the part of one replica in a pass. The caller has begun the partition and taken a slot.

@@ -35,9 +35,10 @@ var mayImport = map[string]string{
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
-		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost",
+		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost broker/holds",
 	"broker/autocreate": "auth errcode metadata host/view protocol/records",
 	"errcode":           "protocol quorum record replica storage tiered tiered/state transport",
+	"broker/holds":      "auth config controller/client coordinator coordinator/share metadata host/view protocol protocol/records storage",
 	"broker/hosting": "broker/autocreate config errcode coordinator/runner metadata host/network host/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
 	"broker/lag":       "coordinator host/network host/view protocol replica protocol/handshake",
@@ -87,7 +88,7 @@ var mayImport = map[string]string{
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
 		"protocol protocol/records queue quorum quota replica schema/budget schema/registry schema/registry/rest " +
-		"schema/registry/state schema/validate storage transport broker/tablehost table",
+		"schema/registry/state schema/validate storage transport broker/tablehost table broker/holds coordinator/share",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
 	"host/localapi": "audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
@@ -96,7 +97,7 @@ var mayImport = map[string]string{
 	"host/network": "capacity config metadata host/logging host/security host/view protocol quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "audit/trail auth broker broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",

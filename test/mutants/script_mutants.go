@@ -566,6 +566,30 @@ var scriptMutants = []mutant{
 		script: "table-lost-responses.txt",
 	},
 	{
+		name: "retention and compaction wait for no queue", file: "internal/broker/holds/readers.go",
+		old:    "protocol.QueueReader && !h.Released {",
+		new:    "protocol.QueueReader && h.Released {",
+		script: "hold-queue.txt",
+	},
+	{
+		name: "tiered storage waits for no table", file: "internal/tiered/state/hold.go",
+		old:    "h.IsSet && next > h.From",
+		new:    "h.IsSet && next < 0",
+		script: "hold-table.txt",
+	},
+	{
+		name: "a queue skips deleted jobs in silence", file: "internal/queue/missed.go",
+		old:    "(logStart); count > 0 {",
+		new:    "(logStart); count < 0 {",
+		script: "hold-trimmed.txt",
+	},
+	{
+		name: "an append table hides that compaction has passed it", file: "internal/table/state/needed.go",
+		old:    "from < to && t.compacted.IsZero()",
+		new:    "from < to && false",
+		script: "table-pauses.txt",
+	},
+	{
 		name: "the audit trail is sent to no other controller", file: "internal/node/audit.go",
 		old:    "&& c.HasAuditTrail() {",
 		new:    "&& false {",

@@ -68,5 +68,8 @@ func (*TableEngine) Catalog(visible func(*http.Request) []*table.Definition) htt
 	})
 }
 
+// Needed implements [table.Engine].
+func (*TableEngine) Needed(*table.Definition) []int64 { return nil }
+
 // Due implements [table.Engine].
 func (*TableEngine) Due() []duty.Work { return nil }

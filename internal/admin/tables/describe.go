@@ -42,7 +42,7 @@ type Table struct {
 	Message string              `json:"message,omitempty" doc:"why it is waiting or paused"`
 	Advice  string              `json:"advice,omitempty" doc:"what to do about a pause, a rebuild or inexact rows"`
 
-	Inexact    bool     `json:"inexact,omitempty" doc:"a record was skipped or a difference accepted, and the table was not rebuilt since"`
+	Inexact    bool     `json:"inexact,omitempty" doc:"a record was skipped or compacted away, or a difference accepted, and the table was not rebuilt since"`
 	Rebuilding bool     `json:"rebuilding,omitempty" doc:"readers have the old rows meanwhile"`
 	Missing    []string `json:"connector_warnings,omitempty" doc:"settings that the connector is seen to lack"`
 

@@ -264,6 +264,7 @@ func (s *Storage) remoteReplica(p *replica.Partition) (tiered.Replica, bool) {
 	serving, epoch, leads := p.Leadership()
 	return tiered.Replica{
 		Log: log, Config: log.Config(), Leads: leads, LeaderEpoch: epoch, HighWatermark: p.HighWatermark(), LastStable: p.CopyLimit(log),
+		Hold:      basis.Hold(),
 		Unchanged: func() bool { return basis.Holds() && s.grace() == grace && len(s.BrokersWithoutFencing()) == unfenced },
 	}, serves && serving == log
 }

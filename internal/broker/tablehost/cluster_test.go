@@ -145,4 +145,6 @@ func (waitingEngine) Status(string) (table.Status, bool) {
 	return table.Status{Problem: storeError}, true
 }
 
+func (waitingEngine) Needed(*table.Definition) []int64 { return nil }
+
 func (waitingEngine) Due() []duty.Work { return nil }

@@ -48,6 +48,15 @@ func (c controller) Pause(ctx context.Context, t *table.Definition, p table.Paus
 	return c.writeOnce(ctx, req)
 }
 
+func (c controller) MarkCompacted(ctx context.Context, t *table.Definition, compacted protocol.TableCompacted) error {
+	if !c.o.View.Image().Supports(protocol.OttlaVersion4) {
+		return nil
+	}
+	req := &protocol.WriteTableRequest{Op: protocol.MarkCompacted, Table: *t}
+	req.Table.Compacted = compacted
+	return c.writeOnce(ctx, req)
+}
+
 // writeOnce makes one attempt. A second one could report a conflict for a change that the first
 // has made, and the writer would take committed files for garbage.
 func (c controller) writeOnce(ctx context.Context, req *protocol.WriteTableRequest) error {

@@ -189,6 +189,14 @@ func (s *Service) Written() (all []protocol.DescribedTable) {
 	return all
 }
 
+// Needed is [table.Engine].Needed, for a table that this broker writes.
+func (s *Service) Needed(t *table.Definition) []int64 {
+	if s.o.NewEngine == nil {
+		return nil
+	}
+	return s.engine().Needed(t)
+}
+
 // Due returns the writing of this broker's tables. It does not wait.
 func (s *Service) Due() (due []duty.Work) {
 	written := s.Written()

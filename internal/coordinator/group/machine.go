@@ -131,7 +131,7 @@ func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Mach
 // [ConditionalCommit], [TxnOffsetCommit], [Joined], [EndTxn], [Matched], [LogRanges] and [Survey].
 //
 // Share groups add ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets,
-// DeleteShareGroupOffsets, [ShareStateChanged] and [SharePartitions].
+// DeleteShareGroupOffsets, [ShareStateChanged], [SharePartitions] and [SurveyQueues].
 //
 // Streams groups add StreamsGroupHeartbeat, StreamsGroupDescribe,
 // StreamsGroupTopologyDescriptionUpdate and [Created].
@@ -202,6 +202,8 @@ func (m *Machine) Step(now time.Time, t runner.Ticket, op Op) runner.Output {
 	case LogRanges:
 		m.reply(nil)
 		m.expire(req)
+	case SurveyQueues:
+		m.reply(m.surveyQueues())
 	case Survey:
 		m.reply(m.survey())
 	default:

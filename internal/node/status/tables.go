@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/broker/holds"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/observe/health"
@@ -17,10 +18,11 @@ func (s source) tables() (out []health.Table) {
 	img := s.view.Image()
 	for _, t := range s.Tables.Written() {
 		spec := t.Table.Spec
-		out = append(out, health.Table{
-			DescribedTable: t, Recreated: !t.HasTopic && img.TopicByName(spec.Topic) != nil,
-			Retention: tableRetention(s.view.Config().Topic(img.Config(metadata.TopicResource(spec.Topic))), spec.Mode),
-		})
+		table := health.Table{DescribedTable: t, Recreated: !t.HasTopic && img.TopicByName(spec.Topic) != nil}
+		if !holds.Waits(img, s.view.Config(), spec.Topic) {
+			table.Retention = tableRetention(s.view.Config().Topic(img.Config(metadata.TopicResource(spec.Topic))), spec.Mode)
+		}
+		out = append(out, table)
 	}
 	return out
 }

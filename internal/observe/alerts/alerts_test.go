@@ -203,6 +203,9 @@ func TestHealth(t *testing.T) {
 		{Corrupt: []health.CorruptRange{{Path: "a-0", To: 1}, {Path: "b-0", To: 1, Lost: true}}},
 		{Sickness: health.Sickness{StalledDirs: []string{"/d"}}},
 		{Dirs: []health.Dir{{Truncations: []health.Truncation{{Path: "/d/a-0", To: 1}}}}},
+		{Holds: health.Holds{
+			Now: time.UnixMilli(7_200_000), Held: []health.HeldPartition{{Since: time.UnixMilli(1), OverriddenAt: time.UnixMilli(1)}}, Missed: []health.QueueMiss{{}},
+		}},
 		{HeldUp: []health.HeldUpRecord{{Group: "a"}, {Group: "\xff"}}},
 		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
 		{Tables: []health.Table{

@@ -211,6 +211,9 @@ func TestAlertsFire(t *testing.T) {
 		{"a table meets a gap", series{problem("table_paused", "warning"): from5}, firing{5: "", 6: "OttlaTablePaused"}},
 		{"a table's records do not decode", series{problem("table_undecoded", "warning"): from5}, firing{9: "", 10: "OttlaTableUndecoded"}},
 		{"a table's store is away", series{problem("table_lag", "warning"): from5}, firing{9: "", 10: "OttlaTableLag"}},
+		{"retention waits", series{problem("retention_held", "warning"): from5}, firing{9: "", 10: "OttlaRetentionHeld"}},
+		{"a short disk ends the wait", series{problem("hold_overridden", "critical"): from5}, firing{5: "", 6: "OttlaHoldOverridden"}},
+		{"a queue has missed jobs", series{problem("queue_missed", "warning"): from5}, firing{5: "", 6: "OttlaQueueMissed"}},
 		{"a queue is held up", series{`ottla_late_groups{job="ottla",instance="a",problem="queue_held_up",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaQueueHeldUp"}},
 		{"a group is stuck", series{`ottla_late_groups{job="ottla",instance="a",problem="group_stuck",group="g"}`: "_x5 1x200"}, firing{5: "", 6: "OttlaGroupStuck"}},
 		{"a group is behind, and gets another coordinator", series{

@@ -74,6 +74,10 @@ const (
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
 	MirrorNotReady    Kind = "mirror_not_ready"    // it copies, but a promotion would be refused
 
+	RetentionHeld  Kind = "retention_held"  // it, or compaction, has long waited for a table or queue
+	HoldOverridden Kind = "hold_overridden" // a short disk has ended that wait
+	QueueMissed    Kind = "queue_missed"    // unfinished jobs were removed
+
 	NodeAuthentication Kind = "node_authentication"
 	AuditTrail         Kind = "audit_trail"
 
@@ -85,7 +89,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, DeadLetterTopic, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -185,6 +189,7 @@ type Facts struct {
 	MirrorNotes []protocol.MirrorNote
 	// Tables are those that this node's broker writes.
 	Tables []Table
+	Holds  Holds
 }
 
 // A Dir is a log directory of the node.
@@ -245,7 +250,7 @@ const NobodyLeads = "No active controller answers"
 // Problems lists what is wrong by what a node knows, the worst first. Where Since is zero, it is
 // left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofMirrors(), f.ofTables(), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofMirrors(), f.ofTables(), f.Holds.problems(f.Node), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})

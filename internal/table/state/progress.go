@@ -30,12 +30,13 @@ type progress struct {
 	// Rebuild is the id of the rebuild that the rows come from; 0 for none.
 	Rebuild int64 `json:"rebuild,omitempty"`
 
-	// These are only for current-state tables, by partition. An entry at or below the partition's
-	// offset has no effect, and is not stored.
+	// These are by partition. An entry at or below the partition's offset has no effect, and is not
+	// stored.
 
 	// Backfill is the last stable offset at BeganMs.
 	Backfill map[int32]int64 `json:"backfill,omitempty"`
-	// Purged is the offset below which removed tombstones are harmless, or were accepted.
+	// Purged is the offset below which removed tombstones are harmless, or were accepted. It is
+	// only for current-state tables.
 	Purged map[int32]int64 `json:"purged,omitempty"`
 }
 

@@ -38,6 +38,7 @@ type Turn struct {
 	unchecked map[int32]bool
 	changed   bool
 	truncated bool
+	compacted protocol.TableCompacted // see Missed
 }
 
 // Begin starts a turn. bounds has an element for each partition of the topic, and was requested at
@@ -97,9 +98,7 @@ func (t *Turn) addPartitions(bounds []table.Bounds) error {
 			return b.Err
 		}
 		t.next.Offsets, t.next.Epochs, t.changed = append(t.next.Offsets, b.Start), append(t.next.Epochs, noEpoch), true
-		if t.keyed() {
-			t.next.Backfill[int32(p)] = b.End
-		}
+		t.next.Backfill[int32(p)] = b.End
 	}
 	return nil
 }

@@ -127,6 +127,13 @@ func (e *engine) Status(id string) (table.Status, bool) {
 	return table.Status{}, false
 }
 
+func (e *engine) Needed(t *table.Definition) []int64 {
+	if a := e.tables()[t.ID]; a != nil && a.Version == t.Version {
+		return a.status.needed(a.Assignment)
+	}
+	return nil
+}
+
 func (e *engine) Due() (due []duty.Work) {
 	for _, a := range e.tables() {
 		if !a.IsPaused() {

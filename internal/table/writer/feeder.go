@@ -45,6 +45,9 @@ func (f *feeder) feed(ctx context.Context, c *cursor, fetched table.Fetched, unt
 			return used, h.BaseOffset < c.end, nil
 		}
 		committed, err := aborted.Committed(&h, rest)
+		if err == nil {
+			f.noteGaps(c.partition, &h, committed)
+		}
 		if err == nil && committed {
 			err = f.feedBatch(ctx, c.partition, &h, rest)
 		}
@@ -65,6 +68,17 @@ func (f *feeder) feed(ctx context.Context, c *cursor, fetched table.Fetched, unt
 		return used, false, f.unreadable(c.partition, errors.New("the fetch has returned no whole batch"))
 	}
 	return used, next < c.end, nil
+}
+
+// noteGaps tells the machine of the records that are missing before a batch, and within it.
+func (f *feeder) noteGaps(p int32, h *record.Header, committed bool) {
+	at := f.machine.Position(p).Offset
+	if at < h.BaseOffset {
+		f.machine.Lacks(p, at, h.BaseOffset)
+	}
+	if committed && int64(h.Count) < h.NextOffset()-h.BaseOffset {
+		f.machine.Lacks(p, max(at, h.BaseOffset), h.NextOffset())
+	}
 }
 
 // unreadable is waited for, because another replica may repair the batch.

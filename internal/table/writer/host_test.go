@@ -181,6 +181,17 @@ func (c *cluster) EndRebuild(_ context.Context, t *table.Definition) error {
 	})
 }
 
+func (c *cluster) MarkCompacted(_ context.Context, t *table.Definition, compacted protocol.TableCompacted) error {
+	return c.request("compacted", func() error {
+		return c.update(t.ID, func(current *table.Definition) error {
+			if current.Compacted.IsZero() {
+				current.Compacted = compacted
+			}
+			return nil
+		})
+	})
+}
+
 func (c *cluster) Open(_ *table.Definition, location string) (objstore.Store, string, error) {
 	return c, strings.TrimPrefix(location, storeURL), nil
 }

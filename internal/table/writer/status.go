@@ -21,6 +21,8 @@ type status struct {
 	history bool         // it has more snapshots than the current one
 	offsets []int64      // of the table; nil if they are not known
 	latest  sighting
+	// positions include those of a rebuild. They decide which records the topic keeps.
+	positions state.Positions
 	// goal is a sighting whose records the table still lacks; zero if there is none. With it the
 	// lag stays bounded for a table that keeps up with its topic, but never reaches the end.
 	goal sighting
@@ -71,11 +73,13 @@ func (s *status) sawEmptyTail(p int32, start, end int64) {
 
 func (s *status) sawTable(m *format.Metadata) {
 	offsets := state.Offsets(m.Progress().Current)
+	positions := state.PositionsOf(m.Progress().Current, m.StageProgress())
 	schema, _ := m.Schema() // Without one the table has no columns to show.
 	columns := columnsOf(schema)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.loaded, s.offsets, s.history, s.known.Columns = true, offsets, len(m.Snapshots) > 1, columns
+	s.positions = positions
 	s.known.Rows, s.known.Files, s.known.Bytes = m.Totals()
 	if current := m.Current(); current != nil {
 		s.known.CommitMs = current.TimestampMs
@@ -122,6 +126,19 @@ func (s *status) atEnd() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.EqualFunc(s.offsets, s.latest.bounds, func(offset int64, b table.Bounds) bool { return b.Err == nil && b.End == offset })
+}
+
+// needed implements [table.Engine].Needed.
+func (s *status) needed(a table.Assignment) (offsets []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.loaded {
+		return nil
+	}
+	for p := range a.Partitions {
+		offsets = append(offsets, s.positions.Needed(a.Definition, p))
+	}
+	return offsets
 }
 
 func (s *status) hasExisted() bool {

@@ -130,9 +130,22 @@ func (t *turn) finish(ctx context.Context, machine *state.Turn, sink sink) error
 		return err
 	})
 	rewritten(c.Removed)
+	if err == nil {
+		err = t.markCompacted(ctx, machine.Missed())
+	}
 	if err != nil {
 		return err
 	}
 	c.Progress, c.Stage, c.Publish = machine.Progress(changes), t.stage, t.publishes
 	return t.addSnapshot(ctx, c)
+}
+
+// markCompacted precedes the commit, after which no turn would meet the gap again.
+func (t *turn) markCompacted(ctx context.Context, missed protocol.TableCompacted) error {
+	if missed.IsZero() || !t.table.Compacted.IsZero() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return t.host.Controller.MarkCompacted(ctx, t.table.Definition, missed)
 }

@@ -81,7 +81,7 @@ func (p *Partition) retainedFrom(r *Replica, limit Retention, start, now int64) 
 		if s.Timestamp < 0 || s.Next <= start {
 			continue
 		}
-		tooOld := limit.Age >= 0 && now-s.Timestamp > limit.Age.Milliseconds()
+		tooOld := limit.Age >= 0 && now-s.Timestamp > limit.Age.Milliseconds() && !limit.Hold.keeps(s.Next)
 		tooLarge := limit.Bytes >= 0 && excess >= 0
 		if s.Next > r.HighWatermark || !tooOld && !tooLarge {
 			break

@@ -109,6 +109,9 @@ func (p *Partition) dueForCompaction(r *Replica, now int64) []*Segment {
 	// The age of a compacted segment says nothing: one without records counts from its upload.
 	onDisks := p.retainedFrom(r, r.Local, max(first, CleanTo(path, r)), now)
 	if i := slices.IndexFunc(path, func(s *Segment) bool {
+		if r.Total.Hold.keeps(s.EndIn(r)) {
+			return true
+		}
 		// A segment without records has nothing to protect.
 		return s.EndIn(r) > onDisks || r.MinCompactionLag > 0 && s.Size > 0 && now-s.RetentionTime(r.CountsArrival) < r.MinCompactionLag.Milliseconds()
 	}); i >= 0 {

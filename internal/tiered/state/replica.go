@@ -6,6 +6,7 @@ import "time"
 type Retention struct {
 	Bytes int64
 	Age   time.Duration
+	Hold  Hold // overrules Age. That of the total retention also limits compaction
 }
 
 // Settings are those of a topic, as one broker knows them. They may be stale.

@@ -110,7 +110,7 @@ func (c *client) findDueWork() (due []dueWork) {
 			}
 			r := &replicaFiles{client: c, partition: p, state: state, leads: state.Leader == m.id, inSync: slices.Contains(state.ISR, m.id)}
 			r.config = topicconfig.Stored(node.View().Static, img)(p.topicName)
-			if r.read(m) {
+			if r.held = c.heldFrom(p); r.read(m) {
 				subject := fmt.Sprintf("%v in leader epoch %d", p, state.LeaderEpoch)
 				owes(duty.Replication, subject, r.dueReplication())
 				owes(duty.Repair, subject, r.dueRepair())
@@ -171,6 +171,7 @@ type replicaFiles struct {
 	state         *metadata.Partition
 	config        storage.LogConfig
 	leads, inSync bool
+	held          int64 // see cluster.heldFrom
 
 	segments []segmentFile // the active one last
 	stable   []segmentFile // those that are sealed and below the last stable offset; none outside the ISR
@@ -261,6 +262,9 @@ func (r *replicaFiles) dueRetention() string {
 	if r.config.Remote {
 		age, limit, mayGo = r.config.LocalRetention, r.config.LocalRetentionBytes, first.next <= r.lastTiered+1
 	}
+	if !r.config.Remote && first.next > r.held {
+		age = -1
+	}
 	var rest int64
 	for _, s := range r.segments[1:] {
 		rest += s.bytes
@@ -280,6 +284,9 @@ func (r *replicaFiles) dueCompaction() string {
 	var all, dirty float64
 	seen := map[string]bool{}
 	for _, s := range r.stable {
+		if s.next > r.held {
+			break
+		}
 		for _, batch := range s.batches {
 			h, _ := record.ParseHeader(batch) // it is intact
 			if h.BaseOffset < r.start {
@@ -304,6 +311,9 @@ func (r *replicaFiles) dueCompaction() string {
 
 func (r *replicaFiles) dueUpload() string {
 	if !r.leads || !r.config.Remote || r.config.CopyDisabled || r.config.CopyLag != 0 {
+		return ""
+	}
+	if r.config.CleanupCompact && r.held < r.lastStable { // the uploads may wait for a compaction that waits for a reader
 		return ""
 	}
 	for _, s := range r.stable {

@@ -20,6 +20,7 @@ type shareGroup struct {
 	*run
 	name  string
 	topic *topic
+	whole bool // retention and compaction must wait for the group
 
 	mu       sync.Mutex
 	received map[*entry]bool
@@ -45,11 +46,11 @@ func drawShare(d *draw) string {
 // A broker confirms any acknowledgement below the group's start offset, as Apache's does. With
 // "pin", a record that is due in a year holds that offset back, so that confirmations also show
 // whether two members held a record at once. See shareGroup.rewind for "rewind". With "remove", the
-// group is deleted in the end.
+// group is deleted in the end. With "whole", neither retention nor compaction excuses a record.
 func share(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
-	g := &shareGroup{run: r, name: fmt.Sprint("share-", c.number), topic: r.topic(s.text("topic")),
+	g := &shareGroup{run: r, name: fmt.Sprint("share-", c.number), topic: r.topic(s.text("topic")), whole: s.bool("whole"),
 		received: map[*entry]bool{}, turns: map[*entry][]turn{}}
 	settings := map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 	if c.admin(alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings)).err != nil {
@@ -234,7 +235,7 @@ func (g *shareGroup) firstMissing() *entry {
 		for _, e := range g.history.entries {
 			p := e.partition
 			due := p.topic == g.topic && !p.deleted && !p.unclean && e.offset >= 0 && e.outcome() == committed && e.due.Before(now.Add(time.Minute))
-			if due && !g.received[e] && !e.mayBeDeleted(now) && !e.mayBeCompacted(now) {
+			if due && !g.received[e] && (g.whole || !e.mayBeDeleted(now) && !e.mayBeCompacted(now)) {
 				return e
 			}
 		}

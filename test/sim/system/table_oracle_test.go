@@ -12,7 +12,8 @@ import (
 // Below its offsets, an append table has each committed record once, and a last-value table the
 // last of each key. A table may lack a record only if
 //
-//   - compaction may have removed it by the commit that passed its offset;
+//   - compaction may have removed it by the commit that passed its offset, and then an append
+//     table is inexact;
 //   - or it may have been deleted by then, and that commit came first or after an accepted gap;
 //   - or it may have been deleted since, and the table was rebuilt;
 //   - or its timestamp is older than the table's retention.
@@ -159,6 +160,9 @@ func (t *tableHistory) checkAppended(r *tableReading, p *partition) *violation {
 		}
 		if commit, _ := t.passing(r, e); byOffset[e.offset] != nil || !e.mayBeCompacted(commit.at) {
 			return violationf("table-gap", "%v has no row", e)
+		}
+		if r.hidesCompaction(e) {
+			return violationf("table-gap", "%v has no row, and the table is not inexact", e)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ type tableOperator struct {
 
 // runTable creates a table with the interval "every", and looks after it "for" some time. When the
 // cluster has settled, the table has to catch up. If "expect" names a cause, it must have paused
-// with that.
+// with that. With "whole", it must have missed no record.
 func runTable(r *run, s step) {
 	o := &tableOperator{r.newClient(), &tableHistory{history: r.history, spec: tableSpec(s)}}
 	defer o.close()
@@ -90,6 +90,9 @@ func runTable(r *run, s step) {
 	})
 	r.leaveForRest(func() {
 		o.finish()
+		if s.bool("whole") {
+			o.checkWhole()
+		}
 		if want := protocol.TableCause(s.text("expect")); want != "" && !o.table.pausedWith(want) {
 			r.fail("table-pause", "table %s has never paused with the cause %s", o.table.spec.Name, want)
 		}

@@ -334,7 +334,7 @@ func awaitCleanup(r *run, s step) {
 				if err != nil || localErr != nil {
 					return errors.Join(err, localErr)
 				}
-				err = t.checkCleanedUp(whole, local, tiered, compacted)
+				err = t.checkCleanedUp(whole, local, r.heldFrom(p), tiered, compacted)
 				if left := int64(len(whole.sightings)) - local; err != nil && left < least {
 					least, progressed = left, true
 					return nil
@@ -346,9 +346,9 @@ func awaitCleanup(r *run, s step) {
 }
 
 // checkCleanedUp returns an error if a partition, whose disk begins at offset local, has records
-// that local retention or compaction should have removed.
-func (t *topic) checkCleanedUp(whole reading, local int64, tiered, compacted bool) error {
-	recent := whole.to - 2*t.segmentBytes()/smallestRecord // the last segments may stay as they are
+// that local retention or compaction should have removed. A reader needs those from held on.
+func (t *topic) checkCleanedUp(whole reading, local, held int64, tiered, compacted bool) error {
+	recent := min(whole.to, held) - 2*t.segmentBytes()/smallestRecord // the last segments may stay as they are
 	if tiered && local < recent && slices.ContainsFunc(whole.sightings, func(s sighting) bool { return local <= s.at && s.at < recent }) {
 		return fmt.Errorf("node %d keeps offsets %d to %d on its disk", whole.leader, local, whole.to)
 	}
