@@ -1,6 +1,9 @@
 package group
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -49,6 +52,8 @@ func (m *Machine) alterShareGroupOffsets(req *kmsg.AlterShareGroupOffsetsRequest
 		resp.Topics = append(resp.Topics, out)
 	}
 	g.initialize(ops, func(results []share.Result) {
+		g.markInitialized(ops, results)
+		g.noteSubscriptions(slices.Concat(g.topics.names(), slices.Sorted(maps.Keys(g.subscriptions))))
 		for i, r := range results {
 			answers[i].ErrorCode, answers[i].ErrorMessage = r.Code, r.Message
 		}

@@ -83,6 +83,9 @@ func (m *Machine) footprint(id string) footprint {
 			f.group += topicBytes(t.name)
 			f.shareState += int64(len(t.initializing)+len(t.initialized)) * sharePartitionBytes(id)
 		}
+		for name := range g.subscriptions {
+			f.group += topicBytes(name)
+		}
 	}
 	f.group += simpleGroupBytes
 	if g.hasMembers() { // so a packed group can get members, however full the ledger of groups is

@@ -15,11 +15,12 @@ import (
 // keep how far it is, see share_state.go. All of it is durable but changing.
 type shareGroup struct {
 	modern
-	members     map[string]*shareMember
-	subscribers map[string]int        // how many members subscribe to a topic, by name; never 0
-	target      map[string]assignment // what each member is to have
-	topics      sharedTopics
-	changing    *ChangeShareState // the task that is under way, or nil
+	members       map[string]*shareMember
+	subscribers   map[string]int        // how many members subscribe to a topic, by name; never 0
+	target        map[string]assignment // what each member is to have
+	topics        sharedTopics
+	subscriptions subscriptions     // as they were at first; see share_subscriptions.go
+	changing      *ChangeShareState // the task that is under way, or nil
 }
 
 // A shareMember is a member of a share group.

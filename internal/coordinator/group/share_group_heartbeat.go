@@ -136,6 +136,7 @@ func (g *shareGroup) followTopics(subscriptionChanged bool) {
 	if subscriptionChanged || g.m.hashTopics(g.subscribed()) != g.metadataHash || g.epoch <= g.assignmentEpoch && g.hasUnassigned() {
 		g.nextEpoch()
 	}
+	g.noteSubscriptions(g.subscribed())
 	g.initializeSubscribed()
 }
 

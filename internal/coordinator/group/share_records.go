@@ -1,6 +1,9 @@
 package group
 
 import (
+	"maps"
+	"slices"
+
 	"ottla/internal/protocol/records"
 )
 
@@ -39,7 +42,8 @@ func (m *Machine) replayShare(key, value records.Message) {
 		}
 	case *records.ShareGroupStatePartitionMetadataKey:
 		if g := m.shareOf(k.GroupID, value); g != nil {
-			g.topics = sharedTopicsOf(as[records.ShareGroupStatePartitionMetadataValue](value))
+			v := as[records.ShareGroupStatePartitionMetadataValue](value)
+			g.topics, g.subscriptions = sharedTopicsOf(v), subscriptionsOf(v)
 		}
 	}
 }
@@ -95,12 +99,33 @@ func sharedTopicsOf(v *records.ShareGroupStatePartitionMetadataValue) sharedTopi
 	return topics
 }
 
+// subscriptionsOf reads a record, or a tombstone.
+func subscriptionsOf(v *records.ShareGroupStatePartitionMetadataValue) subscriptions {
+	if v == nil {
+		return nil
+	}
+	all := subscriptions{}
+	for _, s := range v.OttlaSubscriptions {
+		all[s.TopicName] = subscribedTopic{s.TopicID, s.Partitions}
+	}
+	return all
+}
+
 // writeTopics replaces g.topics, unless nothing has changed.
 func (g *shareGroup) writeTopics(topics sharedTopics) {
-	if topics.equal(g.topics) {
+	g.writeStatePartitions(topics, g.subscriptions)
+}
+
+// writeStatePartitions replaces g.topics and g.subscriptions, unless nothing has changed.
+func (g *shareGroup) writeStatePartitions(topics sharedTopics, subscribed subscriptions) {
+	if topics.equal(g.topics) && maps.Equal(subscribed, g.subscriptions) {
 		return
 	}
 	v := new(records.ShareGroupStatePartitionMetadataValue)
+	for _, name := range slices.Sorted(maps.Keys(subscribed)) {
+		s := subscribed[name]
+		v.OttlaSubscriptions = append(v.OttlaSubscriptions, records.ShareSubscription{TopicName: name, TopicID: s.id, Partitions: s.partitions})
+	}
 	for _, id := range sortedTopics(topics) {
 		t := topics[id]
 		if len(t.initializing) > 0 {

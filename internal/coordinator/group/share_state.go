@@ -33,6 +33,16 @@ func (s sharedTopics) equal(o sharedTopics) bool {
 	})
 }
 
+// names returns those of the topics that are not being deleted, in the order of their ids.
+func (s sharedTopics) names() (names []string) {
+	for _, id := range sortedTopics(s) {
+		if t := s[id]; len(t.initializing)+len(t.initialized) > 0 {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
 // ChangeShareState is the task to have share coordinators perform operations. [ShareStateChanged]
 // must follow, also if they fail. A group has one such task at a time.
 type ChangeShareState struct {
@@ -119,10 +129,12 @@ func (g *shareGroup) initializeSubscribed() {
 		g.seen = 0 // the members keep the other partitions, and the next heartbeat asks again
 		return
 	}
-	g.initialize(ops, func([]share.Result) {})
+	g.initialize(ops, func(results []share.Result) {
+		g.startFromZero(ops, results, func() { g.markInitialized(ops, results) })
+	})
 }
 
-// initialize performs operations of startAt on partitions that exist.
+// initialize performs operations of startAt on partitions that exist. markInitialized must follow.
 func (g *shareGroup) initialize(ops []share.Op, then func(results []share.Result)) {
 	topics := maps.Clone(g.topics)
 	for id, partitions := range partitionsOf(ops, func(int) bool { return true }) {
@@ -131,13 +143,11 @@ func (g *shareGroup) initialize(ops []share.Op, then func(results []share.Result
 		topics[id] = t
 	}
 	g.writeTopics(topics)
-	g.change(ops, func(results []share.Result) {
-		g.markInitialized(partitionsOf(ops, func(i int) bool { return results[i].Code == 0 }))
-		then(results)
-	})
+	g.change(ops, then)
 }
 
-func (g *shareGroup) markInitialized(done assignment) {
+func (g *shareGroup) markInitialized(ops []share.Op, results []share.Result) {
+	done := partitionsOf(ops, func(i int) bool { return results[i].Code == 0 })
 	topics := maps.Clone(g.topics)
 	for id, partitions := range done {
 		if t, ok := topics[id]; ok { // or the topic was deleted meanwhile
@@ -166,9 +176,10 @@ func partitionsOf(ops []share.Op, passes func(i int) bool) assignment {
 // deleteState deletes the share-partitions of some of g.topics. then gets a result for each topic
 // of which one may be left. Such a topic stays in g.topics, so that it can be deleted again.
 func (g *shareGroup) deleteState(ids []uuid.UUID, then func(failed map[uuid.UUID]share.Result)) {
-	topics := maps.Clone(g.topics)
+	topics, subscribed := maps.Clone(g.topics), maps.Clone(g.subscriptions)
 	var ops []share.Op
 	for _, id := range ids {
+		delete(subscribed, topics[id].name)
 		topics[id] = sharedTopic{name: topics[id].name}
 		t := g.m.image.Topic(id)
 		if t == nil { // the share coordinators follow the deletion of a topic by themselves
@@ -179,7 +190,7 @@ func (g *shareGroup) deleteState(ids []uuid.UUID, then func(failed map[uuid.UUID
 			ops = append(ops, share.Op{Kind: share.Delete, Key: g.key(id, p), State: share.State{StateEpoch: g.epoch}})
 		}
 	}
-	g.writeTopics(topics)
+	g.writeStatePartitions(topics, subscribed)
 	g.change(ops, func(results []share.Result) {
 		failed := map[uuid.UUID]share.Result{}
 		for i, r := range results {

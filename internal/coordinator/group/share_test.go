@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,9 @@ func (w *shareWorld) converge() {
 // describeForTest prints the durable state of the group.
 func (g *shareGroup) describeForTest() []string {
 	out := []string{fmt.Sprintf("%s epoch %d target %d subscribers %v", g.id, g.epoch, g.assignmentEpoch, g.subscribers), "  " + g.topics.show()}
+	for _, name := range slices.Sorted(maps.Keys(g.subscriptions)) {
+		out = append(out, fmt.Sprintf("  subscribed to %s at %d partitions", name, g.subscriptions[name].partitions))
+	}
 	for _, id := range g.sorted() {
 		mem := g.members[id]
 		out = append(out, fmt.Sprintf("  %s epoch %d after %d has %s target %s", id, mem.epoch, mem.previousEpoch, showAssignment(mem.assigned), showAssignment(g.target[id])))

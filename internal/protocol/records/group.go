@@ -1139,6 +1139,7 @@ type ShareGroupStatePartitionMetadataValue struct {
 	InitializingTopics []TopicPartitionsInfo
 	InitializedTopics  []TopicPartitionsInfo
 	DeletingTopics     []ShareGroupStatePartitionMetadataTopicInfo
+	OttlaSubscriptions []ShareSubscription
 }
 
 // APIKey implements [Message].
@@ -1153,7 +1154,13 @@ func (m *ShareGroupStatePartitionMetadataValue) encode(w *writer, v int16) {
 	writeStructs(w, m.InitializingTopics, false, v)
 	writeStructs(w, m.InitializedTopics, false, v)
 	writeStructs(w, m.DeletingTopics, false, v)
-	w.noTags()
+	w.beginTags()
+	if len(m.OttlaSubscriptions) > 0 {
+		w.beginTag(10021)
+		writeStructs(w, m.OttlaSubscriptions, false, v)
+		w.endTag()
+	}
+	w.endTags()
 }
 
 func (m *ShareGroupStatePartitionMetadataValue) decode(r *reader, v int16) {
@@ -1161,7 +1168,12 @@ func (m *ShareGroupStatePartitionMetadataValue) decode(r *reader, v int16) {
 	m.InitializingTopics = readStructs[TopicPartitionsInfo](r, false, v)
 	m.InitializedTopics = readStructs[TopicPartitionsInfo](r, false, v)
 	m.DeletingTopics = readStructs[ShareGroupStatePartitionMetadataTopicInfo](r, false, v)
-	r.skipTags()
+	r.tags(func(tag uint32) {
+		switch tag {
+		case 10021:
+			m.OttlaSubscriptions = readStructs[ShareSubscription](r, false, v)
+		}
+	})
 }
 
 // TopicPartitionsInfo is part of [ShareGroupStatePartitionMetadataValue].
@@ -1202,6 +1214,28 @@ func (m *ShareGroupStatePartitionMetadataTopicInfo) decode(r *reader, v int16) {
 	*m = ShareGroupStatePartitionMetadataTopicInfo{}
 	m.TopicID = r.uuid()
 	m.TopicName = r.string()
+	r.skipTags()
+}
+
+// ShareSubscription is part of [ShareGroupStatePartitionMetadataValue].
+type ShareSubscription struct {
+	TopicName  string
+	TopicID    uuid.UUID
+	Partitions int32
+}
+
+func (m *ShareSubscription) encode(w *writer, v int16) {
+	w.string(m.TopicName)
+	w.uuid(m.TopicID)
+	w.int32(m.Partitions)
+	w.noTags()
+}
+
+func (m *ShareSubscription) decode(r *reader, v int16) {
+	*m = ShareSubscription{}
+	m.TopicName = r.string()
+	m.TopicID = r.uuid()
+	m.Partitions = r.int32()
 	r.skipTags()
 }
 

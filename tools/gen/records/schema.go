@@ -106,6 +106,11 @@ var ownFields = map[string][]*field{
 		{Name: "Key", Type: "int64", Versions: "0+"},
 		{Name: "ProducerId", Type: "int64", Versions: "0+"},
 	}}},
+	"ShareGroupStatePartitionMetadataValue": {{Name: "OttlaSubscriptions", Type: "[]ShareSubscription", TaggedVersions: "0+", Tag: 10021, Fields: []*field{
+		{Name: "TopicName", Type: "string", Versions: "0+"},
+		{Name: "TopicId", Type: "uuid", Versions: "0+"},
+		{Name: "Partitions", Type: "int32", Versions: "0+"},
+	}}},
 }
 
 // withoutComments removes // comments, because JSON has none. Slashes inside a
