@@ -2,9 +2,21 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
+)
+
+// The settings of a group about its dead letters.
+const (
+	DeadLetterTopicKey       = "errors.deadletterqueue.topic.name"
+	DeadLetterCopyRecordKey  = "errors.deadletterqueue.copy.record.enable"
+	DeadLetterCopyHeadersKey = "ottla.deadletterqueue.copy.headers.enable"
 )
 
 // DeadLetters are the jobs that a share group has given up on. Package deadletters counts and
@@ -30,7 +42,53 @@ func (d *DeadLetters) String() string {
 	return humanize.Plural(d.Count, "dead letter") + " in " + d.Topic
 }
 
-// addDeadLetters adds a leader's response about the group.
+// DeadLetterTopics returns the topics that may have dead letters of a share group, as far as the
+// user may know of them: the one that the group names, and then the built-in ones.
+func (c *Cluster) DeadLetterTopics(ctx context.Context, group string) (topics []string, err error) {
+	answer, err := c.askAnyWithAPI(ctx, &protocol.DescribeQueuesRequest{Group: group})
+	if errors.Is(err, kerr.UnsupportedVersion) { // Apache Kafka has only named topics
+		settings, err := c.Settings(ctx, Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: group}, []string{DeadLetterTopicKey})
+		if len(settings) == 1 && deref(settings[0].Value) != "" {
+			topics = append(topics, *settings[0].Value)
+		}
+		return topics, err
+	}
+	resp, ok := answer.(*protocol.DescribeQueuesResponse)
+	if err == nil && ok {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, Failed("find the dead letters of group "+group, err, "", "")
+	}
+	if resp.DeadLetters.Topic != "" {
+		topics = append(topics, resp.DeadLetters.Topic)
+	}
+	return append(topics, resp.BuiltInDeadLetters...), nil
+}
+
+// addBuiltInDeadLetters counts the letters in built-in dead-letter topics, and adds the topics that
+// may have some. All letters there are the group's, and a replay deletes those that it has passed.
+func (c *Cluster) addBuiltInDeadLetters(ctx context.Context, g *GroupDetail, topics []string) {
+	if len(topics) == 0 {
+		return
+	}
+	slices.Sort(topics)
+	topics = slices.Compact(topics)
+	starts, _ := c.admin.ListStartOffsets(ctx, topics...) // without a leader, the count is unknown
+	ends, _ := c.admin.ListEndOffsets(ctx, topics...)
+	for _, topic := range topics {
+		d := DeadLetters{Topic: topic, Count: -1}
+		start, hasStart := starts.Lookup(topic, 0)
+		if end, hasEnd := ends.Lookup(topic, 0); hasStart && hasEnd && start.Err == nil && end.Err == nil {
+			d.Count = max(end.Offset-start.Offset, 0)
+		}
+		if d.Count != 0 {
+			g.BuiltInDeadLetters = append(g.BuiltInDeadLetters, d)
+		}
+	}
+}
+
+// addDeadLetters adds a leader's response about the topic that the group names.
 func (g *GroupDetail) addDeadLetters(resp *protocol.DescribeQueuesResponse) {
 	described := resp.DeadLetters
 	if described.Topic == "" {

@@ -12,6 +12,7 @@ func (g GroupDetail) OnlyTopics(passes func(topic string) bool) GroupDetail {
 	if g.DeadLetters != nil && !passes(g.DeadLetters.Topic) {
 		g.DeadLetters = nil
 	}
+	g.BuiltInDeadLetters = slices.DeleteFunc(slices.Clone(g.BuiltInDeadLetters), func(d DeadLetters) bool { return !passes(d.Topic) })
 	g.Members = slices.Clone(g.Members)
 	for i := range g.Members {
 		m := &g.Members[i]

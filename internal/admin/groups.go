@@ -59,8 +59,9 @@ type GroupDetail struct {
 
 	MissingTopics []string `json:"missing_topics,omitempty" doc:"that a streams group needs before it can run"`
 
-	DeadLetters *DeadLetters `json:"dead_letters,omitempty" doc:"of a share group that has a dead-letter topic"`
-	ReplaysOf   string       `json:"replays_of,omitempty" doc:"the share group whose replays keep their progress in this group, which has no lag"`
+	DeadLetters        *DeadLetters  `json:"dead_letters,omitempty" doc:"of a share group that has a dead-letter topic"`
+	BuiltInDeadLetters []DeadLetters `json:"builtin_dead_letters,omitempty" doc:"the failed jobs of a share group that the cluster keeps, for each topic that they came from"`
+	ReplaysOf          string        `json:"replays_of,omitempty" doc:"the share group whose replays keep their progress in this group, which has no lag"`
 
 	Missed []MissedJobs `json:"missed,omitempty" doc:"records that were removed before a share group had finished them"`
 

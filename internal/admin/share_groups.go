@@ -84,14 +84,17 @@ func (c *Cluster) addQueues(ctx context.Context, g *GroupDetail) {
 		}
 		byTopic[p.Topic] = append(byTopic[p.Topic], p)
 	}
+	var builtIn []string
 	for leader, topics := range c.byLeader(ctx, byTopic) {
 		answer, err := c.client.Broker(int(leader)).Request(ctx, &protocol.DescribeQueuesRequest{Group: g.Name})
 		if resp, ok := answer.(*protocol.DescribeQueuesResponse); err == nil && ok && resp.ErrorCode == 0 {
 			setQueues(topics, resp.Partitions)
 			g.addDeadLetters(resp)
 			g.addMissed(resp.Missed)
+			builtIn = append(builtIn, resp.BuiltInDeadLetters...)
 		}
 	}
+	c.addBuiltInDeadLetters(ctx, g, builtIn)
 }
 
 // setQueues takes over a leader's answer. A partition that it leaves out has nothing in flight.

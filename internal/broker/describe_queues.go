@@ -11,6 +11,7 @@ import (
 	"ottla/internal/broker/hosting"
 	"ottla/internal/errcode"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // describeQueues returns what a share group has in flight here. Only ottla's own client asks.
@@ -31,6 +32,12 @@ func (b *Broker) describeQueues(ctx context.Context, req *protocol.DescribeQueue
 	}
 	resp.DeadLetters = b.describeDeadLetters(auth.Quietly(ctx), req.Group, lettersErr)
 	resp.Missed = b.missedJobs(auth.Quietly(ctx), req.Group)
+	for topic := range b.view.Image().BuiltInDeadLetterTopics() {
+		source, _ := records.DeadLetterSource(topic.Name)
+		if topic.Name == records.DeadLetterTopic(req.Group, source) && b.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Describe, topic.Name) {
+			resp.BuiltInDeadLetters = append(resp.BuiltInDeadLetters, topic.Name)
+		}
+	}
 	if replayed, ok := b.view.Image().ReplayedGroup(req.Group); ok {
 		resp.ReplaysOf = replayed
 	}

@@ -219,7 +219,7 @@ func (p *producing) topic(t *kmsg.ProduceRequestTopic) (*metadata.Topic, error) 
 		return nil, kerr.TopicAuthorizationFailed
 	case topic.Name == records.RemoteTopic && !p.broker.authorizer.MayWriteRemoteMetadata(p.ctx):
 		return nil, kerr.TopicAuthorizationFailed
-	case records.IsInternal(topic.Name) && auth.From(p.ctx).ClientID != adminClientID:
+	case records.IsInternal(topic.Name) && auth.From(p.ctx).ClientID != adminClientID && !(records.IsDeadLetterTopic(topic.Name) && p.hasDeadLetters()):
 		return nil, errcode.New(kerr.InvalidTopicException, "Cannot append to internal topic %s", topic.Name)
 	}
 	return topic, nil

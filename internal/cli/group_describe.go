@@ -184,6 +184,9 @@ func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	for _, m := range g.Missed {
 		fmt.Fprintf(w, "missed %s: removed before the group had finished them\n", m)
 	}
+	for i := range g.BuiltInDeadLetters {
+		writeDeadLetters(w, g.Name, &g.BuiltInDeadLetters[i])
+	}
 	switch {
 	case members && len(g.Members) > 0 && g.Members[0].Tasks != nil:
 		streamsMemberListing.table(w, g.Members, wide)

@@ -29,7 +29,8 @@ func produceLetters(group, topic string) string {
 func TestGroupReplay(t *testing.T) {
 	t.Parallel()
 	n := startQueue(t)
-	n.expect("", "group replay audit", cli.ExitFailed, "has no dead-letter topic.*--from")
+	n.expect("", "group replay audit", cli.ExitDone, "^replayed 0 dead letters of group audit$")
+	n.expect("", "group replay misspelt", cli.ExitFailed, "is not a share group")
 	n.expect("", "group replay workers --to dlq.all", cli.ExitFailed, "is the dead-letter topic")
 	n.expect("a\nb\n", produceLetters("workers", "jobs"), cli.ExitDone)
 	n.expect("c\n", produceLetters("audit", "jobs"), cli.ExitDone)
@@ -49,7 +50,7 @@ func TestGroupReplay(t *testing.T) {
 	n.expect("e\n", produceLetters("workers", "other"), cli.ExitDone)
 	n.expect("", "group replay workers --yes", cli.ExitFailed, "^replayed 1 dead letter ", `stops at offset 5 of dlq.all-0: .*"other", which group workers does not read`)
 	n.expect("", "group replay workers --to other --yes", cli.ExitDone, "^replayed 1 dead letter .* to other$", "does not read other yet")
-	n.expect("f\n"+strings.Repeat("g", 2000)+"\n", produceLetters("workers", "jobs"), cli.ExitDone)
+	n.expect("f\n"+randomText(4000)+"\n", produceLetters("workers", "jobs"), cli.ExitDone)
 	n.expect("", "config set topic jobs max.message.bytes=1000", cli.ExitDone)
 	n.expect("", "group replay workers --yes", cli.ExitFailed, "^replayed 1 dead letter ", "offset 7 of dlq.all-0 to jobs: MESSAGE_TOO_LARGE")
 	n.expect("", "config set topic jobs cleanup.policy=compact", cli.ExitDone)
@@ -65,7 +66,7 @@ func TestGroupReplayACLs(t *testing.T) {
 	alice := root.as("alice", "secret")
 	allow := func(what string) { root.expect("", "acl create --allow-principal alice "+what, cli.ExitDone) }
 	allow("--operation describe --topic jobs --topic dlq.all --group workers --group workers.replay")
-	for _, missing := range []string{"describe-configs --group workers", "read --topic dlq.all", "read --group workers.replay", "write --topic jobs"} {
+	for _, missing := range []string{"read --topic dlq.all", "read --group workers.replay", "write --topic jobs"} {
 		if code, output := alice.run("", "group replay workers --yes"); code == cli.ExitDone || !strings.Contains(output, "AUTHORIZATION_FAILED") {
 			t.Errorf("without %s: exit code %d: %s", missing, code, output)
 		}

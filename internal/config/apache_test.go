@@ -57,6 +57,9 @@ func TestTableIsApaches(t *testing.T) {
 		if own, ok := ourDefaults[row.Name]; ok && row.Kind == "broker" {
 			want = &own
 		}
+		if row.Name == "share.isolation.level" {
+			want = to("read_committed")
+		}
 		if diff := cmp.Diff(want, k.Default); diff != "" {
 			t.Errorf("%s: default %s", row.Name, diff)
 		}

@@ -186,6 +186,8 @@ var ottlaKeys = []Key{
 	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,
 		Doc: "SCRAM users with which a new cluster begins, each written as for kafka-storage format --add-scram. Set the same on every controller. " +
 			"It has no effect once the cluster has a SCRAM user or a topic."},
+	{Name: "ottla.group.deadletterqueue.builtin.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
+		Doc: "Whether share groups keep failed records in built-in dead letter topics. With false they drop them, as in Apache Kafka."},
 	{Name: "ottla.share.partition.max.delayed.records", Type: Int, Default: to("10000"), Rule: between(0, 10000), Mode: ClusterWide, State: Honoured,
 		Doc: "Maximum number of records per partition that a share group delays for their ottla-deliver-at header. At the limit, later " +
 			"records wait too; 0 disables delayed delivery."},

@@ -21,7 +21,7 @@ func TestReplayDeadLetters(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t)
 	const path = "/api/v1/groups/workers/replay"
-	refused(t, s.admin+path, `{}`, http.StatusBadRequest, "has no dead-letter topic")
+	refused(t, s.admin+path, `{}`, http.StatusBadRequest, "has no dead letters")
 	_, err := kadm.NewClient(s.client).CreateTopic(t.Context(), 1, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, "dlq.workers")
 	check(t, err)
 	_, err = s.client.Request(t.Context(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -44,7 +44,8 @@ func TestReplayDeadLetters(t *testing.T) {
 	}
 	revoke()
 
-	rights := []string{"ALLOW DESCRIBE GROUP workers", "ALLOW DESCRIBE_CONFIGS GROUP workers", "ALLOW READ GROUP workers.replay", "ALLOW READ TOPIC dlq.workers", "ALLOW WRITE TOPIC orders"}
+	s.grant("ALLOW DESCRIBE_CONFIGS GROUP workers") // so she knows of the topic before she may read it
+	rights := []string{"ALLOW DESCRIBE GROUP workers", "ALLOW READ GROUP workers.replay", "ALLOW READ TOPIC dlq.workers", "ALLOW WRITE TOPIC orders"}
 	for i, missing := range rights {
 		revoke := s.grant(slices.Concat(rights[:i], rights[i+1:])...)
 		words := strings.Fields(missing)

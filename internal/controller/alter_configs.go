@@ -215,6 +215,9 @@ func (t *turn) setConfig(key resourceKey, next map[string]string, named map[stri
 	if err := t.checkResource(key); err != nil {
 		return err
 	}
+	if r.Type == metadata.GroupConfig {
+		t.copyWholeJobs(r.Name, next, named)
+	}
 	if err := t.validateConfig(key, next); err != nil {
 		return err
 	}

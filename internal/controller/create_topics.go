@@ -80,6 +80,12 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 	if other := t.colliding(req.Topic); other != "" {
 		return refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", req.Topic, other)
 	}
+	if records.IsDeadLetterTopic(req.Topic) {
+		var err error
+		if req, err = t.deadLetterTopicRequest(req.Topic); err != nil {
+			return err
+		}
+	}
 	settings, err := t.newTopicConfig(req)
 	if err != nil {
 		return err
@@ -119,7 +125,7 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 			t.emit(p)
 		}
 	}
-	if records.IsClusterTopic(req.Topic) {
+	if records.IsClusterTopic(req.Topic) && !records.IsDeadLetterTopic(req.Topic) { // clients decide how many of those there are
 		create()
 	} else if err := t.admitFor(t.topicOwner(req.Topic, settings), metadata.TopicResource(req.Topic).Object(), false, create); err != nil {
 		return err

@@ -40,6 +40,11 @@ func (t *turn) deleteTopics(req *kmsg.DeleteTopicsRequest) answer {
 		rt.ErrorCode, rt.ErrorMessage = codeOf(errs[i])
 		resp.Topics = append(resp.Topics, rt)
 	}
+	for i, topic := range found { // afterwards, since the request may name them too
+		if errs[i] == nil {
+			t.deleteDeadLetterTopics(topic)
+		}
+	}
 	return reply(resp)
 }
 

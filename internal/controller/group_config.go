@@ -22,14 +22,18 @@ func (t *turn) checkGroupConfig(c *config.Config, group string, next map[string]
 	if err := c.ValidateGroup(next); err != nil {
 		return err
 	}
-	if err := t.checkDeadLetterName(c, group, next); err != nil || t.image().Supports(protocol.OttlaVersion2) {
+	if err := t.checkDeadLetterName(c, group, next); err != nil {
 		return err
 	}
 	old := t.image().Config(metadata.Resource{Type: metadata.GroupConfig, Name: group})
 	for _, name := range slices.Sorted(maps.Keys(next)) {
-		if _, had := old[name]; !had && strings.HasPrefix(name, "ottla.") {
+		level := protocol.OttlaVersion2
+		if name == metadata.DeadLetterBuiltInKey {
+			level = protocol.OttlaVersion4
+		}
+		if _, had := old[name]; !had && strings.HasPrefix(name, "ottla.") && !t.image().Supports(level) {
 			return refuse(kerr.InvalidConfig, "%s needs level %d of %s, and no node of Apache Kafka. Upgrade all nodes, and run `ottla cluster upgrade`.",
-				name, protocol.OttlaVersion2, protocol.FeatureOttla)
+				name, level, protocol.FeatureOttla)
 		}
 	}
 	return nil
@@ -39,7 +43,7 @@ func (t *turn) checkGroupConfig(c *config.Config, group string, next map[string]
 // wait and stop the queue. The topic may be created later. A stored name stays, so that the group's
 // other settings can still change.
 func (t *turn) checkDeadLetterName(c *config.Config, group string, next map[string]string) error {
-	name := strings.TrimSpace(next[metadata.DeadLetterTopicKey])
+	name := metadata.DeadLetterTopicOf(next)
 	if name == "" || name == t.image().DeadLetterTopic(group) {
 		return nil
 	}
@@ -51,9 +55,15 @@ func (t *turn) checkDeadLetterName(c *config.Config, group string, next map[stri
 
 // topicOwner returns the principal that is charged for a new topic with these settings. Brokers
 // create a missing dead-letter topic as themselves, but for the group that names it. A broker is a
-// super user or anonymous. Other requesters cannot pass a topic off as another's.
+// super user or anonymous. Other requesters cannot pass a topic off as another's. A built-in
+// dead-letter topic belongs to the owner of its source.
 func (t *turn) topicOwner(name string, settings map[string]string) string {
 	img := t.image()
+	if source := img.DeadLetterSource(name); source != nil {
+		if owner := img.Owner(metadata.TopicResource(source.Name).Object()); owner != capacity.Unowned {
+			return owner
+		}
+	}
 	if settings[metadata.DeadLetterEnableKey] == "true" && (t.asker == auth.Anonymous || acl.NewRules(t.config.String("super.users"), false).IsSuper(t.asker)) {
 		for group, topic := range img.DeadLetterTopics() {
 			if topic != name {

@@ -62,13 +62,15 @@ func (b *brokerRole) fetchOptions() replica.FetchOptions {
 func (b *brokerRole) queueSettings(img *metadata.Image) func(group string) queue.Settings {
 	c := b.node.view.Config()
 	return func(group string) queue.Settings {
-		return queue.SettingsOf(c, img.Config(metadata.Resource{Type: metadata.GroupConfig, Name: group}), img.FeatureLevel(protocol.FeatureShare))
+		return queue.SettingsOf(c, img.Config(metadata.Resource{Type: metadata.GroupConfig, Name: group}),
+			img.FeatureLevel(protocol.FeatureShare), img.Supports(protocol.OttlaVersion4))
 	}
 }
 
 // configureQueues passes the settings of share groups on, if a delta may have changed them.
 func (b *brokerRole) configureQueues(delta *metadata.Delta, img *metadata.Image) {
-	changed := delta.Prev().FeatureLevel(protocol.FeatureShare) != img.FeatureLevel(protocol.FeatureShare)
+	changed := delta.Prev().FeatureLevel(protocol.FeatureShare) != img.FeatureLevel(protocol.FeatureShare) ||
+		delta.Prev().Supports(protocol.OttlaVersion4) != img.Supports(protocol.OttlaVersion4)
 	for c := range delta.Configs() {
 		changed = changed || c.Key.Type == metadata.GroupConfig || c.Key.Type == metadata.BrokerConfig
 	}

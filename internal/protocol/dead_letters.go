@@ -5,6 +5,10 @@ import "strings"
 // DeadLetterPrefix begins the keys of the headers that a broker gives a dead letter (KIP-1191).
 const DeadLetterPrefix = "__dlq.errors."
 
+// KeptHeader is the key of a header of a dead letter that has less than its whole job. It says that
+// a built-in dead-letter topic has the job, so a replay takes it from there.
+const KeptHeader = DeadLetterPrefix + "kept"
+
 // ReplayForHeader is the key of the record header that marks a replayed dead letter. Its value is
 // that of [ReplayFor]. It counts only on a record that has a [DeliverAtHeader] too, so that brokers
 // decompress other batches only once.

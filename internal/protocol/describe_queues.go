@@ -39,6 +39,8 @@ type DescribeQueuesResponse struct {
 	ReplaysOf string `own:"added"`
 	// Missed is what the group has missed in the partitions that the broker leads.
 	Missed []MissedJobs `own:"added"`
+	// BuiltInDeadLetters are the group's built-in dead-letter topics that the client may describe.
+	BuiltInDeadLetters []string `own:"added"`
 }
 
 // DescribedDeadLetters say where the dead letters of a share group go.

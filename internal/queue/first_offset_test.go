@@ -68,3 +68,15 @@ func TestSharedBarrier(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// TestEmptyPartitionIsAnchored: the next leader gets a job before the member has fetched from it.
+func TestEmptyPartitionIsAnchored(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.configure(func(s *Settings) { s.Reset = 0 })
+		f.equal("first fetch", ranges(f.join("a").fetchWith(1, 1, time.Second)), "")
+		f.change(func() { f.epoch++ })
+		pass(time.Second)
+		f.produceN(2)
+		f.equal("from the next leader", ranges(f.join("b").fetch(5)), "0-1x1")
+	})
+}

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/config"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/protocol/records"
 	"ottla/internal/queue/state"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -48,6 +49,7 @@ type fixture struct {
 
 	letters   []string
 	letterErr error
+	builtIn   []string // the letters in the built-in topic, which never fails
 }
 
 // inBubble runs a test whose group begins at the start of the log.
@@ -62,7 +64,7 @@ func withFixture(t *testing.T, test func(f *fixture)) {
 		Barrier: func(context.Context) error { return nil },
 	})
 	defer f.Close()
-	f.settings = SettingsOf(config.Default(), nil, 2)
+	f.settings = SettingsOf(config.Default(), nil, 2, false)
 	f.configure(func(s *Settings) { s.Reset = config.Earliest })
 	test(f)
 }
@@ -84,13 +86,13 @@ func (f *fixture) change(do func()) {
 	}
 }
 
-func (f *fixture) produce(codec record.Codec, records ...record.Record) {
+func (f *fixture) produce(codec record.Codec, jobs ...record.Record) {
 	f.change(func() {
 		b := record.NewBuilder(nil, record.BatchOptions{BaseOffset: f.end, Compression: record.Compression{Codec: codec}})
-		for _, r := range records {
+		for _, r := range jobs {
 			b.Append(r)
 		}
-		f.batches, f.end = append(f.batches, b.Bytes()), f.end+int64(len(records))
+		f.batches, f.end = append(f.batches, b.Bytes()), f.end+int64(len(jobs))
 	})
 }
 
@@ -143,15 +145,18 @@ func (f *fixture) store(s share.State) {
 	}
 }
 
-func (f *fixture) deadLetterTopic(context.Context, string, int32) (DeadLetterTopic, error) {
-	const maxBytes = 1000
+func (f *fixture) deadLetterTopic(_ context.Context, name string, _ int32) (DeadLetterTopic, error) {
+	maxBytes, letters := 1000, &f.letters
+	if records.IsDeadLetterTopic(name) {
+		maxBytes, letters = 1<<20, &f.builtIn
+	}
 	return DeadLetterTopic{MaxBytes: maxBytes, Produce: func(_ context.Context, batch []byte) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if len(batch) > maxBytes {
 			f.Errorf("a batch of dead letters has %d bytes", len(batch))
 		}
-		if f.letterErr != nil {
+		if f.letterErr != nil && letters == &f.letters {
 			return f.letterErr
 		}
 		return record.Iterate(batch, func(r record.Record) error {
@@ -160,7 +165,7 @@ func (f *fixture) deadLetterTopic(context.Context, string, int32) (DeadLetterTop
 			for _, h := range own {
 				letter += fmt.Sprintf(",%s=%s", h.Key, h.Value)
 			}
-			f.letters = append(f.letters, letter)
+			*letters = append(*letters, letter)
 			return nil
 		})
 	}}, nil

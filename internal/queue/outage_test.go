@@ -86,7 +86,10 @@ func TestIdleBackoffsAreBounded(t *testing.T) {
 func TestHeadersOfDeadLetters(t *testing.T) {
 	for copied, want := range map[bool]string{false: "[0:3 1:3]", true: "[0:3,trace=a,trace=b 1:0]"} {
 		inBubble(t, func(f *fixture) {
-			f.configure(func(s *Settings) { s.DeadLetters, s.CopyRecords, s.CopyHeaders = true, true, copied })
+			f.configure(func(s *Settings) {
+				s.DeadLetterTopic = "dlq.g"
+				s.DeadLetters, s.CopyRecords, s.CopyHeaders = true, true, copied
+			})
 			f.produce(record.Gzip, job("trace=a", "__dlq.errors.topic=other", "trace=b"), job("large="+strings.Repeat("x", 1000)))
 			c := f.join(1)
 			f.equal("reject", c.say(state.Reject, c.fetch(2)), nil)
@@ -146,7 +149,7 @@ func TestHeldUpByBackoffs(t *testing.T) {
 // TestDeadLetterOfHugeRecord: a record that fits into no letter is not decoded.
 func TestDeadLetterOfHugeRecord(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.configure(func(s *Settings) { s.DeadLetters, s.CopyRecords = true, true })
+		f.configure(func(s *Settings) { s.DeadLetterTopic = "dlq.g"; s.DeadLetters, s.CopyRecords = true, true })
 		f.produce(record.Gzip, record.Record{Value: make([]byte, 8<<20)}, job())
 		c := f.join(1)
 		var before, after runtime.MemStats

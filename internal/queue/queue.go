@@ -63,7 +63,8 @@ type Options struct {
 	Log func(topicpartition.ByID) (Log, error)
 	// Ask has the share coordinator read or write a state. It calls done once, and does not block.
 	Ask func(op share.Op, done func(share.Result))
-	// DeadLetterTopic returns where the dead letters of a partition go, or why they cannot.
+	// DeadLetterTopic returns where the dead letters of a partition go, or why they cannot. The
+	// name is the one in a group's settings, or that of a built-in dead-letter topic.
 	DeadLetterTopic func(ctx context.Context, name string, partition int32) (DeadLetterTopic, error)
 	// Barrier returns nil once [Set.Configure] has been given all settings that the controllers had
 	// committed when the call began. It returns an error if it cannot show that in bounded time.

@@ -372,7 +372,7 @@ func TestMemoryOfDelays(t *testing.T) {
 // it has no value.
 func TestDeadLetters(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.configure(func(s *Settings) { s.DeadLetters, s.CopyRecords = true, true })
+		f.configure(func(s *Settings) { s.DeadLetterTopic = "dlq.g"; s.DeadLetters, s.CopyRecords = true, true })
 		f.letterErr = errors.New("no such topic")
 		f.produceN(4)
 		f.produce(record.Gzip, record.Record{Value: make([]byte, 2000)}, record.Record{Value: []byte("x")})
@@ -393,7 +393,7 @@ func TestDeadLetters(t *testing.T) {
 // moves. The letter does not wait for the group's next member.
 func TestDeadLetterOfTheLastMember(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.configure(func(s *Settings) { s.DeadLetters = true })
+		f.configure(func(s *Settings) { s.DeadLetterTopic = "dlq.g"; s.DeadLetters = true })
 		f.letterErr = kerr.NotLeaderForPartition
 		time.AfterFunc(1500*time.Millisecond, func() { f.change(func() { f.letterErr = nil }) })
 		f.produceN(1)
@@ -407,8 +407,8 @@ func TestDeadLetterOfTheLastMember(t *testing.T) {
 
 func TestSettingsOf(t *testing.T) {
 	own := map[string]string{"share.auto.offset.reset": "by_duration:P1DT2H3M4.5S", "share.delivery.count.limit": "99", "errors.deadletterqueue.topic.name": "dlq.g"}
-	s := SettingsOf(config.Default(), own, 1)
-	if got, want := fmt.Sprint(s.Reset, s.Deliveries, s.DeadLetters, SettingsOf(config.Default(), own, 2).DeadLetters), "26h3m4.5s 10 false true"; got != want {
+	s := SettingsOf(config.Default(), own, 1, true)
+	if got, want := fmt.Sprint(s.Reset, s.Deliveries, s.DeadLetters, SettingsOf(config.Default(), own, 2, true).DeadLetters), "26h3m4.5s 10 false true"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

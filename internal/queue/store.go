@@ -87,14 +87,16 @@ func (p *partition) load() (stateEpoch int32, err error) {
 	return stored.StateEpoch, err
 }
 
-// mustStoreLocked reports whether a write is needed. While members wait at a log that never had a
-// record, the group has no start offset, as with Apache.
+// mustStoreLocked reports whether a write is needed. A new group stores its start offset at once,
+// or the next leader would skip the jobs that it gets before a member fetches. A group that has set
+// share.auto.offset.reset is treated as by Apache: it has no start offset while members wait at a
+// log that never had a record.
 func (p *partition) mustStoreLocked() bool {
 	if !p.mu.unanchored {
 		return p.mu.state.Changed()
 	}
 	_, end := p.log.Bounds(false)
-	return end > 0 || p.users.Load() == 0
+	return end > 0 || p.users.Load() == 0 || !p.mu.settings.ResetIsSet
 }
 
 // store has the coordinator store what has changed, if anything has.

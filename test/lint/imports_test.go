@@ -15,7 +15,7 @@ const module = "ottla"
 var mayImport = map[string]string{
 	"admin":             "audit auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
-	"admin/deadletters": "admin admin/rawlog protocol record",
+	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
 	"admin/debugbundle": "admin admin/mirrors config",
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
@@ -69,7 +69,7 @@ var mayImport = map[string]string{
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth errcode protocol protocol/records quorum transport",
 	"controller/server": "audit audit/trail auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
-		"host/logging host/network host/security host/view protocol quorum quota transport",
+		"host/logging host/network host/security host/view protocol protocol/records quorum quota transport",
 	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
 		"coordinator/txn metadata protocol protocol/idletxns protocol/records record",
 	"coordinator/group": "capacity config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
@@ -98,7 +98,7 @@ var mayImport = map[string]string{
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
 	"node/status": "audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
-		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol queue queue/state quorum " +
+		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",
 	"objstore":              "auth/awsconfig objstore/transfer",
@@ -115,7 +115,7 @@ var mayImport = map[string]string{
 	"protocol/mirrorscope":  "protocol protocol/records",
 	"protocol/mirroredacl":  "protocol/records",
 	"protocol/scramkeys":    "auth/sasl",
-	"queue":                 "auth config coordinator/share protocol queue/state record storage",
+	"queue":                 "auth config coordinator/share protocol protocol/records queue/state record storage",
 	"quorum":                "protocol/records record storage storage/iosched",
 	"quota":                 "metadata",
 	"replica":               "metadata protocol record replica/ages replica/fetcher replica/outlier replica/repair replica/state schema storage storage/integrity storage/leaderepoch storage/producerstate",

@@ -530,8 +530,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a replay commits before it produces", file: "internal/admin/deadletters/run.go",
-		old:    "w.commit(ctx, s.partition, s.first)",
-		new:    "w.commit(ctx, s.partition, s.next)",
+		old:    "w.commit(ctx, s, s.first)",
+		new:    "w.commit(ctx, s, s.next)",
 		script: "failing-jobs.txt",
 	},
 	{

@@ -29,8 +29,8 @@ func Count(ctx context.Context, client *kgo.Client, timeout time.Duration, group
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c := counter{Plan: &Plan{Options: Options{Client: client, Timeout: timeout, Group: group, From: d.Topic}, logs: rawlog.New(client)}}
-	if err := c.count(ctx); err == nil || errors.Is(err, errLimit) {
+	c := counter{Plan: &Plan{Options: Options{Client: client, Timeout: timeout, Group: group}, logs: rawlog.New(client)}}
+	if err := c.count(ctx, d.Topic); err == nil || errors.Is(err, errLimit) {
 		d.Count, d.More = c.letters, err != nil || c.skipped
 	}
 	return &d
@@ -44,21 +44,13 @@ type counter struct {
 	skipped        bool  // a letter was too large
 }
 
-func (c *counter) count(ctx context.Context) error {
-	partitions, err := c.partitionCount(ctx, c.From)
+func (c *counter) count(ctx context.Context, topic string) error {
+	spans, err := c.unreplayed(ctx, topic)
 	if err != nil {
 		return err
 	}
-	progress, err := c.progress(ctx)
-	if err != nil {
-		return err
-	}
-	for partition := range partitions {
-		s, err := c.unreplayed(ctx, partition, progress[partition].At)
-		if err != nil {
-			return err
-		}
-		if _, err := c.cursor(partition).Each(ctx, s.first, s.next, func(b *rawlog.Batch) error {
+	for _, s := range spans {
+		if _, err := c.cursor(s).Each(ctx, s.first, s.next, func(b *rawlog.Batch) error {
 			return record.IterateWithin(b.Bytes, s.first, maxCountedLetter, c.add)
 		}); err != nil {
 			return err
@@ -75,7 +67,8 @@ func (c *counter) add(r record.Record, tooLarge bool) error {
 	if tooLarge {
 		c.bytes, c.skipped = c.bytes+maxCountedLetter, true
 	}
-	if slices.ContainsFunc(r.Headers, func(h record.RecordHeader) bool {
+	keptElsewhere := slices.ContainsFunc(r.Headers, func(h record.RecordHeader) bool { return string(h.Key) == protocol.KeptHeader })
+	if !keptElsewhere && slices.ContainsFunc(r.Headers, func(h record.RecordHeader) bool {
 		return string(h.Key) == protocol.DeadLetterPrefix+"group" && string(h.Value) == c.Group
 	}) {
 		c.letters++

@@ -1,8 +1,9 @@
 // Package deadletters replays the dead letters of a share group (KIP-1191): it produces their jobs
 // again, marked so that other share groups skip them.
 //
-// Read [NewPlan], then [Plan.Run]. A replay deletes nothing. Its progress is the committed offsets
-// of [protocol.ReplayGroup] in the dead-letter topic, which pass a letter only after its job is
+// Read [NewPlan], then [Plan.Run]. In a topic that the group names, the progress of replays is the
+// committed offsets of [protocol.ReplayGroup]. In a built-in one it is the log start offset, which
+// neither expires nor needs another group's ACLs. Both pass a letter only after its job is
 // acknowledged. So a replay that is interrupted, or runs twice at once, may repeat jobs, and loses
 // none.
 package deadletters
@@ -29,6 +30,7 @@ import (
 	"ottla/internal/base/quote"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // A RefusedError says why letters cannot be replayed until the user changes something.
@@ -37,19 +39,6 @@ type RefusedError struct{ Reason string }
 func (e *RefusedError) Error() string { return e.Reason }
 
 func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
-
-// TopicOf returns the dead-letter topic of a group, or a [*RefusedError] if it has none.
-func TopicOf(ctx context.Context, c *admin.Cluster, group string) (string, error) {
-	const key = "errors.deadletterqueue.topic.name"
-	settings, err := c.Settings(ctx, admin.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: group}, []string{key})
-	if err != nil {
-		return "", err
-	}
-	if topic := valueOf(settings, key); topic != "" {
-		return topic, nil
-	}
-	return "", refuse("group %s has no dead-letter topic: its %s is not set", group, key)
-}
 
 func valueOf(settings []admin.Setting, key string) string {
 	for _, s := range settings {
@@ -65,9 +54,10 @@ type Options struct {
 	Client  *kgo.Client   // stays the caller's
 	Timeout time.Duration // of one step, with its retries
 	Group   string
-	From    string // the dead-letter topic; see [TopicOf]
-	To      string // the topic for all jobs; empty for the one that each came from
-	Limit   int64  // the most jobs to replay; 0 for all
+	From    []string // the dead-letter topics; see [admin.Cluster.DeadLetterTopics]
+	To      string   // the topic for all jobs; empty for the one that each came from
+	Limit   int64    // the most jobs to replay; 0 for all
+	Discard bool     // pass the letters without producing their jobs
 	// MaxLetterBytes is the most memory for one letter, or 0 for any. A larger one is refused.
 	MaxLetterBytes int
 	// AuthorizeWrite is for a caller whose client has more rights than its user. It is called once
@@ -77,18 +67,22 @@ type Options struct {
 
 // A Replay is what was replayed, or would be.
 type Replay struct {
-	Group  string   `json:"group"`
-	From   string   `json:"from" doc:"the dead-letter topic"`
-	To     []string `json:"to" doc:"the topics that get the jobs"`
-	Jobs   int64    `json:"jobs" doc:"dead letters that are produced again"`
-	Empty  int64    `json:"empty" doc:"dead letters that are skipped, because they have no copy of their job"`
-	More   bool     `json:"more" doc:"further dead letters are left for another replay"`
-	DryRun bool     `json:"dry_run,omitempty"`
+	Group   string   `json:"group"`
+	From    string   `json:"from" doc:"the dead-letter topic; several are separated by commas"`
+	To      []string `json:"to" doc:"the topics that get the jobs"`
+	Jobs    int64    `json:"jobs" doc:"dead letters that are produced again, or discarded"`
+	Empty   int64    `json:"empty" doc:"dead letters that are skipped, because they have no copy of their job"`
+	More    bool     `json:"more" doc:"further dead letters are left for another replay"`
+	Discard bool     `json:"discard,omitempty" doc:"the jobs are given up, and not produced"`
+	DryRun  bool     `json:"dry_run,omitempty"`
 }
 
 // String returns the object of a sentence: "2 dead letters of group g from dlq.g to jobs".
 func (r Replay) String() string {
-	text := fmt.Sprintf("%s of group %s from %s", humanize.Plural(r.Jobs, "dead letter"), r.Group, r.From)
+	text := fmt.Sprintf("%s of group %s", humanize.Plural(r.Jobs, "dead letter"), r.Group)
+	if r.From != "" {
+		text += " from " + r.From
+	}
 	if len(r.To) > 0 {
 		text += " to " + strings.Join(r.To, ", ")
 	}
@@ -121,26 +115,27 @@ type target struct {
 
 // NewPlan reads the letters that no replay has passed yet. It changes nothing.
 func NewPlan(ctx context.Context, o Options) (*Plan, error) {
-	if o.To == o.From {
+	if slices.Contains(o.From, o.To) {
 		return nil, refuse("%s is the dead-letter topic: replay to a topic that the workers read", o.To)
 	}
-	p := &Plan{Options: o, Preview: Replay{Group: o.Group, From: o.From, To: []string{}, DryRun: true},
+	p := &Plan{Options: o, Preview: Replay{Group: o.Group, From: strings.Join(o.From, ", "), To: []string{}, Discard: o.Discard, DryRun: true},
 		cluster: admin.New(o.Client, o.Timeout), logs: rawlog.New(o.Client), targets: map[string]*target{}}
-	partitions, err := p.partitionCount(ctx, o.From)
-	if err != nil {
+	var err error
+	if p.subscribed, err = admin.CommittedOffsets(ctx, kadm.NewClient(o.Client), o.Group, true, o.Timeout); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
-	adm := kadm.NewClient(o.Client)
-	if p.subscribed, err = admin.CommittedOffsets(ctx, adm, o.Group, true, o.Timeout); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, err
+	if len(o.From) == 0 && len(p.subscribed) == 0 {
+		return nil, refuse("%s is not a share group that reads a topic which you may describe", o.Group)
 	}
-	progress, err := p.progress(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for partition := range partitions {
-		if err := p.addPartition(ctx, partition, progress[partition].At); err != nil {
+	for _, topic := range o.From {
+		spans, err := p.unreplayed(ctx, topic)
+		if err != nil {
 			return nil, err
+		}
+		for _, s := range spans {
+			if err := p.addSpan(ctx, s); err != nil {
+				return nil, err
+			}
 		}
 	}
 	p.Preview.To = append(p.Preview.To, slices.Sorted(maps.Keys(p.targets))...)
@@ -149,7 +144,7 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 
 // Notes returns what a user should know before the plan is run, as sentences.
 func (p *Plan) Notes() (notes []string) {
-	if p.Preview.Jobs > 0 {
+	if p.Preview.Jobs > 0 && !p.Discard {
 		notes = append(notes, "Other share groups skip the replayed jobs. Consumer groups read them as new records.")
 	}
 	if p.To != "" && p.subscribed[p.To] == nil {
@@ -157,7 +152,7 @@ func (p *Plan) Notes() (notes []string) {
 	}
 	if p.Preview.Empty > 0 {
 		notes = append(notes, fmt.Sprintf("The replay skips %s without a copy of the job, the first at %s. "+
-			"The job was too large or deleted, or errors.deadletterqueue.copy.record.enable was off.", humanize.Plural(p.Preview.Empty, "dead letter"), p.firstEmpty))
+			"The job was deleted from its topic, or the group's settings kept no copy.", humanize.Plural(p.Preview.Empty, "dead letter"), p.firstEmpty))
 	}
 	if p.Preview.More {
 		notes = append(notes, "Further dead letters are left for another replay.")
@@ -165,16 +160,12 @@ func (p *Plan) Notes() (notes []string) {
 	return notes
 }
 
-func (p *Plan) cursor(partition int32) *rawlog.Cursor {
-	read := p.logs.Log(topicpartition.ByName{Topic: p.From, Partition: partition})
+func (p *Plan) cursor(s span) *rawlog.Cursor {
+	read := p.logs.Log(topicpartition.ByName{Topic: s.topic, Partition: s.partition})
 	return &rawlog.Cursor{RetryFor: p.Timeout, Read: func(ctx context.Context, offset int64) (rawlog.Chunk, error) {
 		chunk, err := read(ctx, offset)
-		return chunk, admin.Failed(fmt.Sprintf("read %s-%d", p.From, partition), err, "", "")
+		return chunk, admin.Failed(fmt.Sprintf("read %s-%d", s.topic, s.partition), err, "", "")
 	}}
-}
-
-func (p *Plan) position(partition int32, offset int64) string {
-	return fmt.Sprintf("offset %d of %s-%d", offset, p.From, partition)
 }
 
 // errLimit ends the plan of a partition at Options.Limit.
@@ -183,37 +174,53 @@ var errLimit = errors.New("the limit is reached")
 // errTooLarge ends it at Options.MaxLetterBytes.
 var errTooLarge = errors.New("the letter is too large")
 
-// unreplayed returns the part of a partition of the dead-letter topic that no replay has passed.
-func (p *Plan) unreplayed(ctx context.Context, partition int32, committed int64) (span, error) {
-	log := p.cursor(partition)
-	if err := log.Refresh(ctx); err != nil {
-		return span{}, err
+// unreplayed returns the parts of a dead-letter topic that no replay has passed.
+func (p *Plan) unreplayed(ctx context.Context, topic string) (spans []span, err error) {
+	partitions, err := p.partitionCount(ctx, topic)
+	if err != nil {
+		return nil, err
 	}
-	if committed > log.End { // the log was truncated, so the offset says nothing about its letters
-		return span{partition, log.Start, log.End}, nil
+	progress, err := p.progress(ctx, topic)
+	if err != nil {
+		return nil, err
 	}
-	return span{partition, max(committed, log.Start), log.End}, nil
+	for partition := range partitions {
+		s := span{topic: topic, partition: partition}
+		log := p.cursor(s)
+		if err := log.Refresh(ctx); err != nil {
+			return nil, err
+		}
+		s.first, s.next = log.Start, log.End
+		// An offset after the end says nothing about the letters, since the log was truncated.
+		if committed := progress[partition].At; committed <= log.End {
+			s.first = max(committed, log.Start)
+		}
+		spans = append(spans, s)
+	}
+	return spans, nil
 }
 
-// progress returns the committed offsets of the replays.
-func (p *Plan) progress(ctx context.Context) (map[int32]kadm.OffsetResponse, error) {
+// progress returns the committed offsets of the replays in a topic. A built-in one has none.
+func (p *Plan) progress(ctx context.Context, topic string) (map[int32]kadm.OffsetResponse, error) {
+	if records.IsDeadLetterTopic(topic) {
+		return nil, nil
+	}
 	committed, err := admin.CommittedOffsets(ctx, kadm.NewClient(p.Client), protocol.ReplayGroup(p.Group), false, p.Timeout)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
-	return committed[p.From], err
+	return committed[topic], err
 }
 
-// addPartition plans a partition of the dead-letter topic from its committed offset on.
-func (p *Plan) addPartition(ctx context.Context, partition int32, committed int64) error {
-	s, err := p.unreplayed(ctx, partition, committed)
-	if err != nil {
-		return err
+// addSpan plans the letters of a span, up to the first one that cannot be replayed.
+func (p *Plan) addSpan(ctx context.Context, s span) error {
+	if of, ok := records.DeadLetterSource(s.topic); ok && s.topic != records.DeadLetterTopic(p.Group, of) {
+		return refuse("%s has the jobs of another group than %s, which the replay would delete", s.topic, p.Group)
 	}
 	var last int64
-	err = p.eachLetter(ctx, s, func(l letter) error {
+	err := p.eachLetter(ctx, s, func(l letter) error {
 		last = l.offset
-		return p.addLetter(ctx, partition, l)
+		return p.addLetter(ctx, s, l)
 	})
 	switch {
 	case errors.Is(err, errLimit):
@@ -221,12 +228,15 @@ func (p *Plan) addPartition(ctx context.Context, partition int32, committed int6
 	case errors.Is(err, errTooLarge):
 		s.next, p.Preview.More = last, true
 		p.Refusal = errors.Join(p.Refusal, refuse("the replay stops at %s, which needs more than %s of memory; in a terminal, run: %s",
-			p.position(partition, last), humanize.Bytes(p.MaxLetterBytes), quote.Command("ottla group replay", "", p.Group)))
+			s.position(last), humanize.Bytes(p.MaxLetterBytes), quote.Command("ottla group replay", "", p.Group)))
 	case errors.As(err, new(*RefusedError)):
 		s.next, p.Preview.More = last, true
-		skip := quote.Command("ottla group seek", fmt.Sprint("--to-offset=", last+1), protocol.ReplayGroup(p.Group), fmt.Sprintf("%s:%d", p.From, partition))
+		skip := quote.Command("ottla group seek", fmt.Sprint("--to-offset=", last+1), protocol.ReplayGroup(p.Group), fmt.Sprintf("%s:%d", s.topic, s.partition))
+		if records.IsDeadLetterTopic(s.topic) {
+			skip = quote.Command("ottla group replay", "--discard -n 1 --from "+s.topic, p.Group)
+		}
 		p.Refusal = errors.Join(p.Refusal, fmt.Errorf("the replay stops at %s: %w (name a topic with --to; or, once the letters before it are replayed, skip it: %s)",
-			p.position(partition, last), err, skip))
+			s.position(last), err, skip))
 	case err != nil:
 		return err
 	}
@@ -234,16 +244,20 @@ func (p *Plan) addPartition(ctx context.Context, partition int32, committed int6
 	return nil
 }
 
-func (p *Plan) addLetter(ctx context.Context, partition int32, l letter) error {
+func (p *Plan) addLetter(ctx context.Context, s span, l letter) error {
 	if p.Limit > 0 && p.Preview.Jobs == p.Limit {
 		return errLimit
+	}
+	if p.Discard {
+		p.Preview.Jobs++
+		return nil
 	}
 	if l.tooLarge {
 		return errTooLarge
 	}
 	if l.isEmpty() {
 		p.Preview.Empty++
-		p.firstEmpty = cmp.Or(p.firstEmpty, p.position(partition, l.offset))
+		p.firstEmpty = cmp.Or(p.firstEmpty, s.position(l.offset))
 		return nil
 	}
 	if name := cmp.Or(p.To, l.topic); p.targets[name] == nil {

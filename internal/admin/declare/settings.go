@@ -196,6 +196,12 @@ func (p *planner) planSettings(actual described, declared settings) error {
 	}
 	drop := slices.DeleteFunc(actual.ownKeys(), func(key string) bool {
 		_, wanted := declared[key]
+		// The controller sets these two when a group names a dead-letter topic.
+		isCopyKey := key == admin.DeadLetterCopyRecordKey || key == admin.DeadLetterCopyHeadersKey
+		if _, namesTopic := declared[admin.DeadLetterTopicKey]; namesTopic && isCopyKey {
+			text, _ := actual.own(key)
+			wanted = wanted || text != nil && *text == "true"
+		}
 		// The controller sets the cluster's min.insync.replicas, and refuses to remove it.
 		return wanted || actual.Resource == wholeCluster && key == "min.insync.replicas"
 	})

@@ -66,9 +66,9 @@ func (c *clusterRestore) planSettings(ctx context.Context) (step, error) {
 		all := len(saved.Values)
 		saved.Values = c.missingValues(saved, have[resource].Values)
 		s.restored, s.existing = s.restored+len(saved.Values), s.existing+all-len(saved.Values)
-		if topic, ok := saved.Values[deadLetterTopicKey]; ok && resource.Kind == kmsg.ConfigResourceTypeGroupConfig {
-			deadLetters = append(deadLetters, deadLetterTopic{resource, topic})
-			delete(saved.Values, deadLetterTopicKey)
+		if topic, ok := saved.Values[admin.DeadLetterTopicKey]; ok && resource.Kind == kmsg.ConfigResourceTypeGroupConfig {
+			deadLetters = append(deadLetters, deadLetterTopic{resource, topic, unsetCopyKeys(saved.Values, have[resource].Values)})
+			delete(saved.Values, admin.DeadLetterTopicKey)
 		}
 		if len(saved.Values) == 0 {
 			continue
@@ -93,20 +93,30 @@ func (c *clusterRestore) planSettings(ctx context.Context) (step, error) {
 	return s, nil
 }
 
-const deadLetterTopicKey = "errors.deadletterqueue.topic.name"
-
 // A deadLetterTopic is a setting of a group. It is restored after the cluster's settings, since
 // those say which names are valid.
 type deadLetterTopic struct {
 	group admin.Resource
 	name  string
+	unset []string // see unsetCopyKeys
+}
+
+// unsetCopyKeys returns the keys about copies in dead letters that a group has neither in the
+// backup nor in the cluster. The request that names the topic deletes them. The controller would
+// otherwise set them, and the topic's readers would begin to see the jobs.
+func unsetCopyKeys(saved, current map[string]string) []string {
+	return slices.DeleteFunc([]string{admin.DeadLetterCopyRecordKey, admin.DeadLetterCopyHeadersKey}, func(key string) bool {
+		_, isSaved := saved[key]
+		_, isCurrent := current[key]
+		return isSaved || isCurrent
+	})
 }
 
 // restoreDeadLetterTopic only notes a name that cannot work, which an earlier release has stored.
 func (c *clusterRestore) restoreDeadLetterTopic(ctx context.Context, t deadLetterTopic) error {
-	_, _, err := c.cluster.Alter(ctx, t.group, map[string]string{deadLetterTopicKey: t.name}, nil, false)
+	_, _, err := c.cluster.Alter(ctx, t.group, map[string]string{admin.DeadLetterTopicKey: t.name}, t.unset, false)
 	if errors.Is(err, kerr.InvalidConfig) {
-		c.note(fmt.Sprintf("%s has no dead-letter topic, so it drops failed jobs until you set one: %v", t.group, err))
+		c.note(fmt.Sprintf("%s has no dead-letter topic of its own until you set one: %v", t.group, err))
 		return nil
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/host/view"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 	"ottla/internal/queue"
 	"ottla/internal/replica"
 )
@@ -58,8 +59,10 @@ func CheckDeadLetterTopic(img *metadata.Image, c *config.Config, name string) er
 // Topic implements queue.Options.DeadLetterTopic.
 func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue.DeadLetterTopic, error) {
 	img, c := d.View.Image(), d.View.Config()
-	if err := CheckDeadLetterTopic(img, c, name); err != nil {
-		return queue.DeadLetterTopic{}, err
+	if !records.IsDeadLetterTopic(name) { // no group can name a topic that begins with __
+		if err := CheckDeadLetterTopic(img, c, name); err != nil {
+			return queue.DeadLetterTopic{}, err
+		}
 	}
 	topic := img.TopicByName(name)
 	if topic == nil {
@@ -82,13 +85,18 @@ func (d *DeadLetters) Topic(ctx context.Context, name string, from int32) (queue
 	}}, nil
 }
 
+// createDeadLetterTopic creates a topic. The controller chooses the settings of a built-in one.
 func (d *DeadLetters) createDeadLetterTopic(ctx context.Context, name string) error {
 	t := d.Topics.NewTopic(name)
 	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: metadata.DeadLetterEnableKey, Value: kmsg.StringPtr("true")},
 		{Name: "message.timestamp.type", Value: kmsg.StringPtr("CreateTime")},
 	}
-	if err := kerr.ErrorForCode(d.Topics.CreateAsNode(ctx, t).ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	created := d.Topics.CreateAsNode(ctx, t)
+	if err := kerr.ErrorForCode(created.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if created.ErrorMessage != nil {
+			return fmt.Errorf("%w %s", err, *created.ErrorMessage)
+		}
 		return err
 	}
 	if d.View.Image().TopicByName(name) == nil {

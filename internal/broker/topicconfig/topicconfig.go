@@ -63,7 +63,7 @@ func logConfig(topic string, c *config.Config, t *config.Topic) storage.LogConfi
 		CleanupDelete: slices.Contains(policies, "delete"), CleanupCompact: slices.Contains(policies, "compact"),
 		DeleteRetention: t.Duration("delete.retention.ms"), MinDirtyRatio: t.Double("min.cleanable.dirty.ratio"),
 		MinCompactionLag: t.Duration("min.compaction.lag.ms"), MaxCompactionLag: t.Duration("max.compaction.lag.ms"),
-		Essential:            records.IsBrokerState(topic), // retention writes to __remote_log_metadata
+		Essential:            records.IsBrokerState(topic) && !records.IsDeadLetterTopic(topic), // retention writes to __remote_log_metadata
 		ProducerIDExpiration: c.Duration("producer.id.expiration.ms"),
 	}
 	l.SegmentBytes = segmentBytes(&l, t)

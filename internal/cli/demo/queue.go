@@ -25,7 +25,7 @@ const (
 // configureQueue gives the share group its dead-letter topic.
 func configureQueue(ctx context.Context, cluster *admin.Cluster) error {
 	_, _, err := cluster.Alter(ctx, admin.Resource{Kind: kmsg.ConfigResourceTypeGroupConfig, Name: MailGroup}, map[string]string{
-		"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": deadMailTopic, "errors.deadletterqueue.copy.record.enable": "true",
+		"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": deadMailTopic,
 	}, nil, false)
 	return err
 }

@@ -1,15 +1,18 @@
 package pages
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/admin/deadletters"
 	"ottla/internal/auth"
 	"ottla/internal/base/quote"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // A replay has to end within its HTTP request. These bound its jobs and its time.
@@ -21,7 +24,7 @@ const (
 // runningReplays is how many replays hold records at a time. The others wait their turn.
 const runningReplays = 4
 
-// ReplayDeadLetters gives a share group the jobs in its dead-letter topic again.
+// ReplayDeadLetters gives a share group its failed jobs again.
 func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, _ struct{}, dryRun bool) (Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
@@ -55,21 +58,23 @@ func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, _ struct{},
 
 // planReplay returns a plan that has letters. It requires the rights that the command needs.
 func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan, error) {
-	progress := protocol.ReplayGroup(group)
-	for _, need := range []struct {
-		op    auth.Operation
-		group string
-	}{{auth.Describe, group}, {auth.DescribeConfigs, group}, {auth.Read, progress}, {auth.Describe, progress}} {
-		if err := p.authorize(need.op, auth.Group, need.group); err != nil {
-			return nil, err
-		}
+	if err := p.authorize(auth.Describe, auth.Group, group); err != nil {
+		return nil, err
 	}
-	from, err := deadletters.TopicOf(ctx, p.ask(), group)
+	from, err := p.ask().DeadLetterTopics(ctx, group)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.authorizeRecords(auth.Read, from); err != nil {
-		return nil, err
+	from = slices.DeleteFunc(from, func(topic string) bool { // as a broker does for the command
+		return !p.seesTopic(topic) && (records.IsDeadLetterTopic(topic) || !p.rights.May(auth.DescribeConfigs, auth.Group, group))
+	})
+	for _, topic := range from {
+		if err := p.authorizeReplayFrom(group, topic); err != nil {
+			return nil, err
+		}
+	}
+	if len(from) == 0 {
+		return nil, wrong("group %s has no dead letters", group)
 	}
 	plan, err := deadletters.NewPlan(ctx, deadletters.Options{
 		Client: p.client, Timeout: patience, Group: group, From: from, Limit: maxReplayJobs,
@@ -81,5 +86,17 @@ func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan
 	case plan.Refusal != nil:
 		return nil, plan.Refusal
 	}
-	return nil, wrong("%s has no dead letters of group %s that are not replayed yet", from, group)
+	return nil, wrong("%s has no dead letters of group %s that are not replayed yet", plan.Preview.From, group)
+}
+
+// authorizeReplayFrom requires the permissions to read a dead-letter topic, and to store how far.
+func (p *Pages) authorizeReplayFrom(group, topic string) error {
+	if err := p.authorizeRecords(auth.Read, topic); err != nil {
+		return err
+	}
+	if records.IsDeadLetterTopic(topic) {
+		return p.authorize(auth.Delete, auth.Topic, topic)
+	}
+	progress := protocol.ReplayGroup(group)
+	return cmp.Or(p.authorize(auth.Read, auth.Group, progress), p.authorize(auth.Describe, auth.Group, progress))
 }

@@ -121,7 +121,11 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 		partitions[i] = GroupPartition{g.Partitions[i], history}
 	}
 	trend := p.trend(&all.groups[i])
-	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: withDeadLetters(aboutGroup(g, stuck, trend), g.DeadLetters), Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
+	answer := withDeadLetters(aboutGroup(g, stuck, trend), g.DeadLetters)
+	for i := range g.BuiltInDeadLetters {
+		answer = withDeadLetters(answer, &g.BuiltInDeadLetters[i])
+	}
+	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: answer, Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
 		Timeline: p.history.timeline(), Trend: trend, Operations: p.operations(auth.Group, name, auth.Read, auth.Delete)}, nil
 }
 

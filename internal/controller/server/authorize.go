@@ -14,6 +14,7 @@ import (
 	"ottla/internal/host/view"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 	"ottla/internal/quorum"
 )
 
@@ -96,7 +97,8 @@ func (p *permissions) createAllowed(ctx context.Context, req *kmsg.CreateTopicsR
 		if _, _, restored := protocol.Restored(t); restored && !impossible && !p.authorizer.AllowsCluster(ctx, auth.Alter) {
 			return false
 		}
-		return all || impossible || p.authorizer.AllowsTopic(ctx, auth.Create, t.Topic)
+		onlyForNodes := records.IsDeadLetterTopic(t.Topic) // the owner of its source is charged for it
+		return all && !onlyForNodes || impossible || p.authorizer.AllowsTopic(ctx, auth.Create, t.Topic)
 	})
 	resp, err := answer(ctx, &rest)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
 	"ottla/internal/host/view"
+	"ottla/internal/protocol/records"
 )
 
 // An Authorizer decides by the ACLs in the metadata what a principal may do. Every handler asks it
@@ -54,6 +55,9 @@ func (a *Authorizer) SetLoaded() { a.loaded.Store(true) }
 
 // decideByACLs implements [auth.Authorizer].
 func (a *Authorizer) decideByACLs(ctx context.Context, op auth.Operation, resource auth.ResourceType, name string) bool {
+	if source, ok := records.DeadLetterSource(name); ok && resource == auth.Topic {
+		return a.allowsDeadLetters(ctx, op, name, source)
+	}
 	s := auth.From(ctx)
 	q := acl.Request{Principal: s.Principal, Groups: s.Groups, Host: s.Host, Operation: op, Resource: resource, Name: name}
 	if auth.IsNode(ctx) || a.rules.IsSuper(q.Principal) || a.loaded.Load() && a.rules.Allows(a.view.Image().Permissions(), &q) {

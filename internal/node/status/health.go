@@ -158,6 +158,7 @@ func (r *Reporter) facts() health.Facts {
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
 		f.Holds = r.holds(img)
+		f.FailedJobs = r.failedJobs(img)
 		f.Settings = r.faulty.get(img, r.view.Config(), r.findFaultySettings)
 		if late := r.late.Load(); late != nil {
 			f.Late = *late

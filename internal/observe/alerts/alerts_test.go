@@ -193,6 +193,7 @@ func TestHealth(t *testing.T) {
 		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
 		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {SchemaRegistry: bad},
 		{Dirs: []health.Dir{{Use: health.DiskUse{Congested: 1}}}},
+		{FailedJobs: []health.KeptJobs{{Group: "g", Count: 1}}},
 		{Certificates: []health.Certificate{{Listener: "SSL"}}}, {Certificates: []health.Certificate{{Listener: "SSL", Left: 10 * 24 * time.Hour}}},
 		{Certificates: []health.Certificate{{Listener: "SSL", Left: 1000 * time.Hour, Failure: bad}}},
 		{Partitions: partition(false, 0, 1)}, {Partitions: partition(true, 1, 2)}, {Partitions: partition(true, 2, 2)},

@@ -214,6 +214,7 @@ func TestAlertsFire(t *testing.T) {
 		{"retention waits", series{problem("retention_held", "warning"): from5}, firing{9: "", 10: "OttlaRetentionHeld"}},
 		{"a short disk ends the wait", series{problem("hold_overridden", "critical"): from5}, firing{5: "", 6: "OttlaHoldOverridden"}},
 		{"a queue has missed jobs", series{problem("queue_missed", "warning"): from5}, firing{5: "", 6: "OttlaQueueMissed"}},
+		{"a queue has failed jobs", series{problem("failed_jobs", "warning"): from5}, firing{9: "", 10: "OttlaFailedJobs"}},
 		{"a queue is held up", series{`ottla_late_groups{job="ottla",instance="a",problem="queue_held_up",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaQueueHeldUp"}},
 		{"a group is stuck", series{`ottla_late_groups{job="ottla",instance="a",problem="group_stuck",group="g"}`: "_x5 1x200"}, firing{5: "", 6: "OttlaGroupStuck"}},
 		{"a group is behind, and gets another coordinator", series{

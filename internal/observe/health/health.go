@@ -82,6 +82,7 @@ const (
 	AuditTrail         Kind = "audit_trail"
 
 	DeadLetterTopic   Kind = "dead_letter_topic"  // its name or its settings admit no letters
+	FailedJobs        Kind = "failed_jobs"        // they wait in a built-in dead-letter topic
 	BeyondPermissions Kind = "beyond_permissions" // a stored setting that its owner would be refused
 )
 
@@ -89,7 +90,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -184,6 +185,8 @@ type Facts struct {
 	Sickness Sickness
 	// HeldUp are in partitions that this node's broker leads, in any order.
 	HeldUp []HeldUpRecord
+	// FailedJobs are those in the built-in dead-letter topics that this node's broker leads.
+	FailedJobs []KeptJobs
 	// Mirrors have the partitions that this node's broker leads.
 	Mirrors     []protocol.MirrorStatus
 	MirrorNotes []protocol.MirrorNote
@@ -309,7 +312,7 @@ func (f *Facts) ofNode() (out []Problem) {
 		p.OfNode, p.Severity = true, Warning
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofAudit(), f.ofLogins(), f.ofGroups(), f.ofQueues())
+	return slices.Concat(out, f.ofAudit(), f.ofLogins(), f.ofGroups(), f.ofQueues(), f.ofFailedJobs())
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no

@@ -39,7 +39,7 @@ func (s *FaultySettings) problems() (out []Problem) {
 		}
 		out = append(out, Problem{Kind: DeadLetterTopic, Severity: Warning, Path: groupsPage + "/" + url.PathEscape(d.Group), subject: d.Group,
 			What: fmt.Sprintf("Dead letters of group %s cannot be written", d.Group),
-			Means: sentence(shorten(d.Why.Error(), maxCause)) + " Failed jobs wait for that, and enough of them stop the queue. To drop them instead, run `" +
+			Means: sentence(shorten(d.Why.Error(), maxCause)) + " Failed jobs wait for that, and enough of them stop the queue. To keep them in a built-in topic instead, run `" +
 				quote.Command("ottla config unset group", "", d.Group, "errors.deadletterqueue.topic.name") + "`."})
 	}
 	if others > 0 {

@@ -12,10 +12,10 @@ const (
 	SchemasTopic     = "_schemas"              // of a schema registry; an ordinary topic to Kafka
 )
 
-// IsInternal reports whether only coordinators write to a topic (Topic.INTERNAL_TOPICS). Only
-// these are flagged as internal in Kafka's protocol.
+// IsInternal reports whether only brokers write to a topic: Kafka's Topic.INTERNAL_TOPICS, and the
+// built-in dead-letter topics. Only these are flagged as internal in Kafka's protocol.
 func IsInternal(topic string) bool {
-	return topic == GroupTopic || topic == TransactionTopic || topic == ShareTopic
+	return topic == GroupTopic || topic == TransactionTopic || topic == ShareTopic || IsDeadLetterTopic(topic)
 }
 
 // IsBrokerState reports whether a topic holds state that is valid only in its own cluster, so that
@@ -23,8 +23,8 @@ func IsInternal(topic string) bool {
 func IsBrokerState(topic string) bool { return IsInternal(topic) || topic == RemoteTopic }
 
 // IsClusterTopic reports whether a topic is the cluster's own: the cluster depends on it, and no
-// application owns it. It goes by whole names, so a client cannot gain an exemption by its choice
-// of a name.
+// application owns it. It goes by whole names, and by names whose topics the controller defines. So
+// a client cannot gain an exemption by its choice of a name.
 func IsClusterTopic(topic string) bool { return IsBrokerState(topic) || topic == SchemasTopic }
 
 // HasReservedName reports whether a topic is named as brokers name theirs. Tools that copy or

@@ -377,7 +377,7 @@ func (q *failingQueue) dueLetter() string {
 	for _, m := range q.machines[:q.brokers] {
 		disk := m.snapshot()
 		for _, f := range filesBelow(disk, "/") {
-			if path.Base(path.Dir(f.path)) != q.deadLetterTopic()+"-0" || !strings.HasSuffix(f.path, segment.LogSuffix) {
+			if !q.hasLetters(path.Base(path.Dir(f.path))) || !strings.HasSuffix(f.path, segment.LogSuffix) {
 				continue
 			}
 			for _, batch := range readSegmentFile(disk, disk, f, 0).batches {

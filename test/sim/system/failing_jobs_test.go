@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/deadletters"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 const (
@@ -30,6 +33,7 @@ var withoutProducerID = kgo.DisableIdempotentWrite()
 type failingQueue struct {
 	*run
 	name           string
+	builtIn        bool     // the group names no dead-letter topic
 	like           *topic   // has as many replicas
 	produced, done sync.Map // by the value of a job
 	exhausted      sync.Map // the same, for jobs that were released at their last delivery
@@ -38,24 +42,32 @@ type failingQueue struct {
 // failJobs produces jobs that a worker releases until they are dead letters. It runs `ottla group
 // replay` again and again, and kills most runs. No delivery may come before its backoff, and
 // another group gets no replayed job. At rest, each acknowledged job has to come back with its
-// header. With "closed", the dead-letter topic at first takes no letters for that time.
+// header. With "closed", the dead-letter topic at first takes no letters for that time. With
+// "builtin" the group names none. With "grow", the topic gets a second partition after some jobs,
+// and the group, which has not set where it begins, must get the first jobs there too.
 func failJobs(r *run, s step) {
 	c, rng := r.newClient(), s.rand()
 	defer c.close()
-	q := &failingQueue{run: r, name: fmt.Sprint("jobs-", c.number), like: r.topic(s.text("topic"))}
-	if !q.create(c) {
+	q := &failingQueue{run: r, name: fmt.Sprint("jobs-", c.number), builtIn: s.bool("builtin"), like: r.topic(s.text("topic"))}
+	if !q.create(c, s.bool("grow")) {
 		return
 	}
 	if s.text("closed") != "" {
 		defer q.closeDeadLetterTopic(s.duration("closed"))()
 	}
 	defer q.startWorkers()()
-	producer, jobs := r.commandClient(r.net.dialer(clientHost), withoutProducerID), 0
+	producer, jobs := r.commandClient(r.net.dialer(clientHost), withoutProducerID, kgo.RecordPartitioner(kgo.ManualPartitioner())), 0
+	var partition int32
 	defer producer.Close()
 	r.during(s, 2*time.Second, func() bool {
 		jobs++
+		if s.bool("grow") && jobs > 3 && partition == 0 && q.addPartition(c) {
+			partition = 1
+			producer.ForceMetadataRefresh()
+			q.sleep(100 * time.Millisecond)
+		}
 		id := fmt.Append(nil, jobs)
-		producer.Produce(r.ctx, &kgo.Record{Topic: q.name, Value: id, Headers: []kgo.RecordHeader{{Key: "id", Value: id}}}, func(_ *kgo.Record, err error) {
+		producer.Produce(r.ctx, &kgo.Record{Topic: q.name, Partition: partition, Value: id, Headers: []kgo.RecordHeader{{Key: "id", Value: id}}}, func(_ *kgo.Record, err error) {
 			if err == nil {
 				q.produced.Store(string(id), true)
 			}
@@ -64,6 +76,14 @@ func failJobs(r *run, s step) {
 		return true
 	})
 	r.leaveForRest(q.drain)
+}
+
+func drawFailJobs(d *draw) string {
+	return drawConsume(d) + when(d.chance(50), " builtin=true") + when(d.chance(50), " grow=true")
+}
+
+func (q *failingQueue) addPartition(c *client) bool {
+	return c.admin(&kmsg.CreatePartitionsRequest{TimeoutMillis: timeoutMillis, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: q.name, Count: 2}}}).err == nil
 }
 
 // closeDeadLetterTopic is a fault that lasts for some time. wait returns when it has ended.
@@ -86,16 +106,28 @@ func (q *failingQueue) closeDeadLetterTopic(length time.Duration) (wait func()) 
 func (q *failingQueue) deadLetterTopic() string { return "dlq." + q.name }
 func (q *failingQueue) otherGroup() string      { return q.name + "-other" }
 
+// hasLetters reports whether the directory of a partition may have the queue's dead letters.
+func (q *failingQueue) hasLetters(dir string) bool {
+	return dir == q.deadLetterTopic()+"-0" || strings.HasPrefix(dir, records.DeadLetterTopicPrefix+q.name+".")
+}
+
 // create reports whether the cluster has accepted the settings and the topics. The settings come
 // first, so that a broker that knows the topics knows them too.
-func (q *failingQueue) create(c *client) bool {
+// A group that is to grow gets its start offset by a seek, and not by a setting.
+func (q *failingQueue) create(c *client, grows bool) bool {
+	own := map[string]string{"share.delivery.count.limit": fmt.Sprint(jobDeliveries), "ottla.share.retry.backoff.ms": fmt.Sprint(jobBackoff.Milliseconds())}
+	if !grows {
+		own["share.auto.offset.reset"] = "earliest"
+	}
+	if q.builtIn {
+		own["ottla.deadletterqueue.builtin.enable"] = "true" // the default, which a cluster of an earlier level refuses
+	} else {
+		own["errors.deadletterqueue.topic.name"] = q.deadLetterTopic()
+		own["errors.deadletterqueue.copy.record.enable"], own["ottla.deadletterqueue.copy.headers.enable"] = "true", "true"
+	}
 	requests := []kmsg.Request{
 		alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.otherGroup(), map[string]string{"share.auto.offset.reset": "earliest"}),
-		alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.name, map[string]string{
-			"share.auto.offset.reset": "earliest", "share.delivery.count.limit": fmt.Sprint(jobDeliveries), "ottla.share.retry.backoff.ms": fmt.Sprint(jobBackoff.Milliseconds()),
-			"errors.deadletterqueue.topic.name":         q.deadLetterTopic(),
-			"errors.deadletterqueue.copy.record.enable": "true", "ottla.deadletterqueue.copy.headers.enable": "true",
-		}),
+		alterConfigs(kmsg.ConfigResourceTypeGroupConfig, q.name, own),
 	}
 	for _, name := range []string{q.deadLetterTopic(), q.name} {
 		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: int16(len(q.like.spec.ids("replicas")))}
@@ -115,7 +147,13 @@ func (q *failingQueue) create(c *client) bool {
 	if c.admin(unusable).err == nil {
 		q.fail("replay", "%s gets a dead-letter topic to which no broker writes", q.name)
 	}
-	return true
+	if !grows {
+		return true
+	}
+	q.sleep(time.Second) // for the coordinators to learn of the topic
+	_, err := callCoordinator[kmsg.Response](c, groupCoordinator, q.name, &kmsg.AlterShareGroupOffsetsRequest{GroupID: q.name,
+		Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: q.name, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)}}})
+	return err == nil
 }
 
 // startWorkers starts a member of the group, and one of the other group.
@@ -177,7 +215,11 @@ func (q *failingQueue) replay(writes int64) {
 	client := q.commandClient(q.killingDialer(writes, kill), withoutProducerID)
 	defer client.Close()
 	var done deadletters.Replay
-	plan, err := deadletters.NewPlan(ctx, deadletters.Options{Client: client, Timeout: requestTimeout, Group: q.name, From: q.deadLetterTopic()})
+	var plan *deadletters.Plan
+	from, err := admin.New(client, requestTimeout).DeadLetterTopics(ctx, q.name)
+	if err == nil {
+		plan, err = deadletters.NewPlan(ctx, deadletters.Options{Client: client, Timeout: requestTimeout, Group: q.name, From: from})
+	}
 	if err == nil {
 		done, err = plan.Run(ctx)
 	}

@@ -48,7 +48,7 @@ var menu = []operation{
 	{"process", clientOp, 2, "topic for", drawConsume, processRecords},
 	{"resume", clientOp, 1, "topic for", drawConsume, resume},
 	{"share", clientOp, 1, "topic for pin rewind remove whole", drawShare, share},
-	{"failing-jobs", clientOp, 1, "topic for closed", drawConsume, failJobs},
+	{"failing-jobs", clientOp, 1, "topic for closed builtin grow", drawFailJobs, failJobs},
 	{"commit", clientOp, 1, "topic for", drawConsume, commitOffsets},
 	{"stand-by", clientOp, 2, "topic for every", drawStandBy, standBy},
 	{"expect-groups-start", clientOp, 0, "topic for join", nil, expectGroupsStart},

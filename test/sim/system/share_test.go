@@ -52,7 +52,7 @@ func share(r *run, s step) {
 	defer c.close()
 	g := &shareGroup{run: r, name: fmt.Sprint("share-", c.number), topic: r.topic(s.text("topic")), whole: s.bool("whole"),
 		received: map[*entry]bool{}, turns: map[*entry][]turn{}}
-	settings := map[string]string{"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
+	settings := map[string]string{"share.auto.offset.reset": "earliest"}
 	if c.admin(alterConfigs(kmsg.ConfigResourceTypeGroupConfig, g.name, settings)).err != nil {
 		return
 	}
