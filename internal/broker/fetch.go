@@ -45,6 +45,7 @@ func (b *Broker) fetch(ctx context.Context, r *transport.Request) (transport.Res
 	req := r.Body.(*kmsg.FetchRequest)
 	f := fetches.Get().(*fetching)
 	f.broker, f.ctx, f.r, f.req, f.replica, f.now = b, ctx, r, *req, fetchReplica(req), time.Now()
+	f.asksCompaction = f.replica == consumerID && protocol.AsksCompaction(req)
 	f.waiter.wake = r.Wake
 	f.fetchWork = fetchWorks.Get().(*fetchWork)
 	if err := f.check(); err != nil {
@@ -87,7 +88,9 @@ type fetching struct {
 	stranger bool
 	// takesSteady says that the follower takes steady partitions.
 	takesSteady bool
-	now         time.Time
+	// asksCompaction says that the consumer is a mirror, which needs the compaction marks.
+	asksCompaction bool
+	now            time.Time
 
 	deadline  time.Time
 	syncs     fetchSyncs
@@ -419,7 +422,7 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 		Offset: r.want.offset, MaxBytes: max(0, min(int(r.want.maxBytes), f.left)), MinOne: f.bytes == 0 && !f.overQuota,
 		LeaderEpoch: r.want.leaderEpoch, LastFetchedEpoch: r.want.lastFetchedEpoch, Isolation: replica.Isolation(f.req.IsolationLevel),
 		AnyReplica: f.replica == debugConsumerID || f.replica == consumerID && f.req.Version >= 11, // KIP-392
-		Near:       f.near, WithMarks: f.replica == debugConsumerID, AwaitsRepair: f.replica == consumerID,
+		Near:       f.near, WithMarks: f.replica == debugConsumerID || f.asksCompaction, AwaitsRepair: f.replica == consumerID,
 		ForRepair: f.replica == debugConsumerID && f.broker.authorizer.AllowsCluster(f.ctx, auth.ClusterAction),
 	}
 	if f.replica < 0 {

@@ -103,6 +103,11 @@ func (s *offsetSearch) run(l *lookup, req *kmsg.ListOffsetsRequest) error {
 	if protocol.AsksUndeletable(req) {
 		protocol.SetUndeletable(s.out, s.part.UndeletableOffset())
 	}
+	if protocol.AsksUpstream(req) {
+		if upstream, isCopy := l.broker.Mirrors.Upstream(s.part.TopicID(), s.out.Partition); isCopy {
+			protocol.SetUpstream(s.out, upstream)
+		}
+	}
 	return nil
 }
 

@@ -33,7 +33,7 @@ func (b *Broker) alterMirror(ctx context.Context, req *protocol.AlterMirrorReque
 	return b.forwarder.Forward(ctx, req).(*protocol.AlterMirrorResponse)
 }
 
-// checkMirror fills in the id of the source's cluster.
+// checkMirror fills in the id of the source's cluster, and by default whether schemas follow.
 func (b *Broker) checkMirror(ctx context.Context, req *protocol.AlterMirrorRequest) (err error) {
 	img := b.view.Image()
 	switch {
@@ -49,7 +49,10 @@ func (b *Broker) checkMirror(ctx context.Context, req *protocol.AlterMirrorReque
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	req.Spec.SourceClusterID, err = b.Mirrors.CheckSource(ctx, &req.Spec)
-	return err
+	if err != nil || !req.DefaultSchemas {
+		return err
+	}
+	return b.Mirrors.ChooseSchemas(ctx, &req.Spec, b.SchemasLog.IsEmpty)
 }
 
 // describeMirrors responds to administrators, and to the other brokers.

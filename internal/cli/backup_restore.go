@@ -66,7 +66,7 @@ func (a *app) restore() *cobra.Command {
 				return err
 			}
 			defer r.Client.Close()
-			return a.restoreCluster(ctx, r, b, parts, flags.lost)
+			return a.restoreCluster(ctx, r, b, parts, flags)
 		},
 	})
 }
@@ -84,10 +84,15 @@ func (a *app) readBackup(path string) (*backup.Backup, error) {
 }
 
 // restoreCluster plans the restore, confirms it, runs it, and prints what it has restored.
-func (a *app) restoreCluster(ctx context.Context, r *restore.Restorer, b *backup.Backup, skip []backup.Part, lost string) error {
+func (a *app) restoreCluster(ctx context.Context, r *restore.Restorer, b *backup.Backup, skip []backup.Part, flags restoreFlags) error {
 	owners, brokers, err := r.Owners(ctx)
 	if err != nil {
 		return err
+	}
+	if b.Registry == nil || slices.Contains(skip, backup.PartSchemas) { // else the plan compares the schemas
+		if err := flags.checkSchemaIDs(ctx, r, owners); err != nil {
+			return err
+		}
 	}
 	plan, err := r.PlanCluster(ctx, b, skip, func(note string) { a.note("%s", note) })
 	if err != nil {
@@ -107,7 +112,7 @@ func (a *app) restoreCluster(ctx context.Context, r *restore.Restorer, b *backup
 	if err != nil || !agreed && !a.dryRun {
 		return err
 	}
-	if agreed, err := a.takeOverStore(ctx, r, owners, lost); err != nil || !agreed {
+	if agreed, err := a.takeOverStore(ctx, r, owners, flags.lost); err != nil || !agreed {
 		return err
 	}
 	if !a.dryRun {

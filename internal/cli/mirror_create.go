@@ -72,7 +72,7 @@ func (s *specFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&s.file, "source-config", "", "client properties `file` for the source; the cluster stores them, and never shows them")
 	f.StringVar(&s.topics, "topics", "", "regular `expression` for the whole names of the topics to copy, such as 'orders|logs\\..*'")
 	f.StringVar(&s.exclude, "exclude", "", "regular `expression` for the whole names of topics to leave out")
-	f.StringSliceVar(&s.follow, "follow", nil, "`what` follows the source besides records: any of settings, offsets, acls and schemas, or none (a new mirror: settings,offsets)")
+	f.StringSliceVar(&s.follow, "follow", nil, "`what` follows the source besides records: any of settings, offsets, acls and schemas, or none (a new mirror: settings,offsets, and schemas if the source has a registry)")
 	f.StringArrayVarP(&s.settings, "config", "c", nil, "topic setting `key=value` that overrides the source's in all mirrored topics; may be repeated")
 	f.Int16Var(&s.replicas, "replication-factor", 0, "replicas of each partition of a new topic (0: default.replication.factor if that is set, else as at the source)")
 	f.StringVar(&s.throttle, "throttle", "", "limit of the copying, in `bytes` per second for all brokers together, such as 50M (0: none)")
@@ -163,7 +163,11 @@ func (a *app) mirrorCreate() *cobra.Command {
 				return err
 			}
 			return a.withMirrors(func(ctx context.Context, c *mirrors.Client, _ []string) error {
-				if err := c.Create(ctx, spec, a.dryRun); err != nil {
+				create := c.CreateWithSchemas
+				if s.set.Changed("follow") {
+					create = c.Create
+				}
+				if err := create(ctx, spec, a.dryRun); err != nil {
 					return err
 				}
 				return a.showSpecified(ctx, c, "created", spec)

@@ -36,6 +36,7 @@ func (a *app) mirrorPromote() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.DurationVar(&o.Quiet, "idle", mirrors.DefaultQuiet, "for how long no offset may move at the source")
 			f.BoolVar(&o.SkipOlder, "skip-older", false, "promote although partitions have the problem older_at_source; those records stay at the source only")
+			f.BoolVar(&o.SkipTombstoneCheck, "skip-tombstone-check", false, "promote although partitions have the problem missed_tombstones; they may have deleted keys and aborted records")
 			f.BoolVar(&o.SkipGroupCheck, "skip-group-check", false, "promote although the source does not show whether all its groups were seen; some may keep outdated offsets")
 			a.changes(f)
 		},
@@ -107,6 +108,9 @@ func (a *app) mirrorFailover() *cobra.Command {
 			if !f.Stopped && !a.dryRun {
 				if !a.yes {
 					a.note("%s", failoverCost(f))
+					for _, flaw := range f.Flaws() {
+						a.note("warning: %s", flaw)
+					}
 				}
 				if agreed, err := a.confirm(fmt.Sprintf("stop mirror %s for good, and make %s writable", f.Mirror, partitions)); err != nil || !agreed {
 					return err
@@ -169,7 +173,7 @@ func (a *app) writeLosses(w io.Writer, f mirrors.Failover) {
 	} else if len(f.Problems) == 0 {
 		fmt.Fprintln(w, "no transaction is open")
 	}
-	for _, problem := range f.Problems {
+	for _, problem := range slices.Concat(f.Flaws(), f.Problems) {
 		fmt.Fprintf(w, "problem: %s\n", problem)
 	}
 }

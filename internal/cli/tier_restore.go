@@ -46,12 +46,22 @@ type restoreFlags struct {
 	lost     string
 	replicas int16
 	settings []string
+	trustIDs bool
+}
+
+// checkSchemaIDs fails if the records of a store's owners may be decoded by this cluster's schemas.
+func (r *restoreFlags) checkSchemaIDs(ctx context.Context, restorer *restore.Restorer, owners []string) error {
+	if r.trustIDs || len(owners) == 0 {
+		return nil
+	}
+	return restorer.CheckSchemaIDs(ctx)
 }
 
 func (r *restoreFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&r.lost, "lost-cluster", "", "`id` of the cluster that owned the store; all its brokers must be stopped permanently")
 	f.Int16Var(&r.replicas, "replication-factor", -1, "replicas of each partition (default: as stored, at most one for each broker; if unknown, default.replication.factor)")
 	f.StringArrayVarP(&r.settings, "config", "c", nil, "topic setting `key=value` that overrides the stored one, such as retention.ms=-1; may be repeated")
+	f.BoolVar(&r.trustIDs, "trust-schema-ids", false, "restore a lost cluster's records although this cluster has schemas: those are the same, or the records have no ids")
 }
 
 // restorer opens the store at url, unless that is nil, and connects to the cluster. The caller
@@ -92,6 +102,9 @@ func (a *app) tierRestore() *cobra.Command {
 			r.Topics = args[1:]
 			owners, brokers, err := r.Owners(ctx)
 			if err != nil {
+				return err
+			}
+			if err := flags.checkSchemaIDs(ctx, r, owners); err != nil {
 				return err
 			}
 			if agreed, err := a.takeOverStore(ctx, r, owners, flags.lost); err != nil || !agreed {

@@ -45,7 +45,7 @@ var ottlaKeys = []Key{
 	{Name: "ottla.console.cluster.name", Type: String, Default: to(""), State: Honoured,
 		Doc: "Name of the cluster in the header and the title of each page of the console, such as production. When empty, the header has the cluster id."},
 	{Name: "ottla.console.hosts", Type: List, Default: to(""), State: Honoured,
-		Doc: "Further host names by which browsers may open the console, such as that of an Ingress."},
+		Doc: "Further host names by which browsers may open the console or the schema registry, such as that of an Ingress."},
 	{Name: "ottla.console.listener", Type: String, Default: to(DefaultConsole), Rule: hostPort{}, State: Honoured,
 		Doc: "Address (host:port) of the metrics, the health checks and the web console; disabled when empty."},
 	{Name: "ottla.console.oidc.allowed.domains", Type: List, Default: to(""), State: Honoured,

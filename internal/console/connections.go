@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"ottla/internal/base/rebinding"
 )
 
 // Anybody can connect to the console and send a header, also where it asks for a login.
@@ -86,7 +88,7 @@ func (d doorway) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{Conn: accepted, server: d.server, host: hostOf(accepted.RemoteAddr().String())}
+	c := &connection{Conn: accepted, server: d.server, host: rebinding.HostOf(accepted.RemoteAddr().String())}
 	d.server.connected.add(c, maxConnections)
 	return c, nil
 }

@@ -46,6 +46,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/base/errno"
+	"ottla/internal/base/rebinding"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/console/pages"
 	"ottla/internal/console/sso"
@@ -314,7 +315,7 @@ func (s *Server) opened(o Options) http.Handler {
 	} {
 		mux.Handle("GET "+path, unlessRebound(o.Hosts, scrape(from, o.Logger)))
 	}
-	withholds := func(r *http.Request) bool { return o.closed() || mayBeRebound(o.Hosts, r) }
+	withholds := func(r *http.Request) bool { return o.closed() || rebinding.Suspects(o.Hosts, r) }
 	mux.Handle("GET /livez", plain(func(r *http.Request) (string, error) {
 		err := o.Node.Live()
 		if err != nil && withholds(r) {

@@ -3,14 +3,13 @@ package console
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/rebinding"
 	"ottla/internal/console/pages"
 )
 
@@ -35,7 +34,7 @@ func secure(next http.Handler) http.Handler {
 // an address in numbers it cannot.
 func onlyAt(names []string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isOwnName(names, r) {
+		if !rebinding.IsOwnName(names, r) {
 			refuseName(w, r)
 			return
 		}
@@ -47,7 +46,7 @@ func onlyAt(names []string, next http.Handler) http.Handler {
 // the node cannot know, so only browsers are refused.
 func unlessRebound(names []string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if mayBeRebound(names, r) {
+		if rebinding.Suspects(names, r) {
 			refuseName(w, r)
 			return
 		}
@@ -55,30 +54,8 @@ func unlessRebound(names []string, next http.Handler) http.Handler {
 	})
 }
 
-// mayBeRebound reports whether a browser has sent a request to a name that may be a web site's.
-func mayBeRebound(names []string, r *http.Request) bool { return isBrowser(r) && !isOwnName(names, r) }
-
-// isBrowser reports whether a browser has sent a request.
-// Over plain HTTP it sends no Sec-Fetch-* and no Origin to a page's own site. But it adds
-// Accept-Language, which a script can change and cannot remove (the Fetch standard, "Fetching").
-func isBrowser(r *http.Request) bool {
-	_, hasLanguage := r.Header["Accept-Language"]
-	return hasLanguage || strings.HasPrefix(r.UserAgent(), "Mozilla/")
-}
-
-// isOwnName reports whether a request is for an address in numbers, localhost, or one of names.
-func isOwnName(names []string, r *http.Request) bool {
-	host := hostOf(r.Host)
-	_, err := netip.ParseAddr(host)
-	return err == nil || host == "localhost" || hasName(names, host)
-}
-
-func hasName(names []string, host string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, host) })
-}
-
 func refuseName(w http.ResponseWriter, r *http.Request) {
-	refuse(w, http.StatusForbidden, fmt.Errorf("this node is not known as %s; open the console by its IP address, or add that name to ottla.console.hosts", hostOf(r.Host)))
+	refuse(w, http.StatusForbidden, fmt.Errorf("this node is not known as %s; open the console by its IP address, or add that name to ottla.console.hosts", rebinding.HostOf(r.Host)))
 }
 
 // onlyMaintainers refuses visitors who may not alter the cluster, or not describe all topics and
@@ -111,7 +88,7 @@ func onlyLocal(next http.Handler) http.Handler {
 // By any other name a proxy on this machine may have passed on what others ask for.
 func onlyWhoMayChange(readOnly bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host := hostOf(r.Host)
+		host := rebinding.HostOf(r.Host)
 		name, notNumeric := netip.ParseAddr(host)
 		switch {
 		case readOnly:
@@ -145,12 +122,4 @@ func onlyFromHere(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-// hostOf returns a host without its port, and without the brackets of IPv6.
-func hostOf(hostport string) string {
-	if host, _, err := net.SplitHostPort(hostport); err == nil {
-		return host
-	}
-	return strings.Trim(hostport, "[]")
 }

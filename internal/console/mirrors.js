@@ -6,7 +6,7 @@ const mirrorPath = name => `/mirrors/${encodeURIComponent(name)}`;
 const mirrorState = m => ({ mirroring: 'Mirroring', paused: 'Paused', promoted: 'Promoted', 'failed-over': 'Failed over' })[m.state] || m.state;
 const mirrorProblem = p => ({
   source_truncated: 'source truncated', source_recreated: 'source recreated', source_deleted: 'source deleted', blocked: 'blocked', lag_nears_limit: 'lag nears retention', late_writes: 'late writes',
-  older_at_source: 'older records at the source',
+  older_at_source: 'older records at the source', missed_tombstones: 'missed tombstones', source_stale: 'source is stale',
 })[p.problem] || p.problem;
 const mirrorLag = x => x.lag_seconds < 0 ? h('span.quiet', '–') : time(x.lag_seconds);
 

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/rebinding"
 )
 
 // A Proxy describes the reverse proxies in front of the console, such as an Ingress. The zero value
@@ -48,7 +50,7 @@ func (p Proxy) sender(r *http.Request) sender {
 	hops, schemes := headerList(r, "X-Forwarded-For"), headerList(r, "X-Forwarded-Proto")
 	if s.forwarded = p.trusts(s.address) && len(hops)+len(schemes) > 0; !s.forwarded {
 		s.confidential = s.https || s.address.IsLoopback()
-		s.local = s.address.IsLoopback() && !hasName(p.Hosts, hostOf(r.Host))
+		s.local = s.address.IsLoopback() && !rebinding.HasName(p.Hosts, rebinding.HostOf(r.Host))
 		return s
 	}
 	// Each proxy appends its peer. What precedes the last untrusted address is the client's claim.
@@ -68,7 +70,7 @@ func (p Proxy) trusts(address netip.Addr) bool {
 
 // parseAddress parses an IP address with or without a port. Other text gives an invalid address.
 func parseAddress(text string) netip.Addr {
-	address, _ := netip.ParseAddr(hostOf(text))
+	address, _ := netip.ParseAddr(rebinding.HostOf(text))
 	return address.Unmap()
 }
 

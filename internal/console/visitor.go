@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/auth"
+	"ottla/internal/base/rebinding"
 	"ottla/internal/base/sleep"
 	"ottla/internal/console/pages"
 	"ottla/internal/console/sso"
@@ -103,7 +104,7 @@ func onlyConfidential(next http.HandlerFunc) http.Handler {
 			refuseVisitor(w, r, http.StatusForbidden, errors.New("the client's address is unknown; have the proxy append it to X-Forwarded-For"))
 		case !from.confidential:
 			refuseVisitor(w, r, http.StatusForbidden, fmt.Errorf("this cluster requires authentication, and a password would travel in clear text; open the address of ottla.console.tls.listener by https. "+
-				"A proxy that ends TLS must send X-Forwarded-Proto: https, and ottla.console.trusted.proxies must have its address, %s", hostOf(r.RemoteAddr)))
+				"A proxy that ends TLS must send X-Forwarded-Proto: https, and ottla.console.trusted.proxies must have its address, %s", rebinding.HostOf(r.RemoteAddr)))
 		default:
 			next(w, r)
 		}
@@ -177,7 +178,7 @@ const basicChallenge = `Basic realm="ottla", charset="UTF-8"`
 // challenge responds to a request that has not authenticated. A browser that is to see the sign-in
 // page gets no Basic challenge, at which it would ask for a password.
 func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
-	if !isBrowser(r) || g.sso == nil && !hasSignedOut(r) {
+	if !rebinding.IsBrowser(r) || g.sso == nil && !hasSignedOut(r) {
 		w.Header().Set("WWW-Authenticate", basicChallenge)
 		refuseVisitor(w, r, http.StatusUnauthorized, why)
 		return
@@ -187,7 +188,7 @@ func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="ottla"`)
 	switch {
-	case !isOwnName(g.hosts, r):
+	case !rebinding.IsOwnName(g.hosts, r):
 		refuseName(w, r)
 	case strings.Contains(r.Header.Get("Accept"), "text/html"):
 		g.showSignIn(w, http.StatusUnauthorized, localPath(r.URL.RequestURI()), why.Error())

@@ -266,6 +266,7 @@ func (t *turn) deleteMirror(m *metadata.Mirror) error {
 			t.emit(metadata.MirroredRecord(topic.ID, id, &next))
 		}
 	}
+	t.emit(metadata.ForeignRecordsRecord()) // until now the mirror has shown that
 	t.emit(metadata.MirrorRecord(m.Name, nil))
 	return nil
 }

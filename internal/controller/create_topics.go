@@ -40,6 +40,9 @@ func (t *turn) createTopics(req *kmsg.CreateTopicsRequest) answer {
 			err = dry.createTopic(topic, &rt, describer)
 		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err)
+		if exists := err == nil || rt.ErrorCode == kerr.TopicAlreadyExists.Code; exists && protocol.GetsForeignRecords(topic) {
+			dry.emit(metadata.ForeignRecordsRecord())
+		}
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return reply(resp)

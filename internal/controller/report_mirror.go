@@ -97,10 +97,12 @@ func (t *turn) stepMirrored(topic *metadata.Topic, req *protocol.ReportMirrorReq
 		next.Phase, epoch = protocol.PhaseClaimed, p.LeaderEpoch+1
 	case protocol.PhaseMirroring:
 		next.Diverged = s.Diverged
+		next.Flaws = s.Flaws
 	case protocol.PhaseTruncating:
 		next.Phase, next.Cut = protocol.PhaseMirroring, 0
 	case protocol.PhaseStopping:
 		next.Phase, next.End, next.LastEpoch, next.Reset, next.SourceEnd = protocol.PhaseStopped, s.End, s.LastEpoch, s.Reset, s.SourceEnd
+		next.Flaws = s.Flaws
 		epoch = p.LeaderEpoch + 1
 	}
 	t.beginPhase(topic, s.Partition, epoch, next)

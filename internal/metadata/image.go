@@ -66,6 +66,8 @@ type Image struct {
 
 	holds     persistent.SortedMap[protocol.HoldKey, protocol.Hold]
 	holdBytes int64 // see HoldBytes
+
+	foreignRecords bool // see foreign_records.go
 }
 
 // Empty is the image of an empty log.

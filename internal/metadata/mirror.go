@@ -49,6 +49,8 @@ type Mirrored struct {
 	Cut int64 `json:"cut,omitempty"`
 	// Diverged says that the source's log has differed, and has not been found equal since.
 	Diverged bool `json:"diverged,omitempty"`
+	// Flaws say why the copy may be wrong. They stay when the partition stops.
+	Flaws protocol.MirrorFlaws `json:"flaws,omitzero"`
 	// Reversals are the latest that the partition has had, also by other mirrors; the oldest first.
 	Reversals []Reversal `json:"reversals,omitempty"`
 

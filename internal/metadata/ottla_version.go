@@ -25,7 +25,7 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 }
 
 // replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
-// hold, a lineage, the groups of a token, an ended session, or an owner.
+// hold, a lineage, the groups of a token, an ended session, the arrival of foreign records, or an owner.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -48,6 +48,10 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if id, ok := strings.CutPrefix(r.Name, endedSessionPrefix); ok && resource == levelResource {
 		return d.setEndedSession(id, r.Value)
+	}
+	if r.Name == foreignRecordsKey && resource == levelResource {
+		d.next.foreignRecords, d.others = r.Value != nil, true
+		return nil
 	}
 	if key, ok := strings.CutPrefix(r.Name, ownerPrefix); ok && resource == levelResource {
 		d.replayOwner(key, r.Value)

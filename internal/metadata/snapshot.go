@@ -65,6 +65,9 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 	for id, groups := range img.tokenGroups.All {
 		emit(TokenGroupsRecord(id, groups))
 	}
+	if img.foreignRecords {
+		emit(ForeignRecordsRecord())
+	}
 	for id, beganMs := range img.endedSessions.All {
 		emit(EndedSessionRecord(id, &beganMs))
 	}

@@ -41,6 +41,7 @@ type copier struct {
 	// batches are compared. It may have undeleted the offset since, or know no epoch as late as the
 	// log's.
 	withoutEpoch bool
+	marks        protocol.FetchCompaction // of the source's log, as of its last response
 }
 
 // An ending says why a copier has ended by itself.
@@ -134,6 +135,7 @@ func (c *copier) Handle(_ context.Context, told fetcher.Position, rp *kmsg.Fetch
 	case missing != nil:
 		return c.compareMissing(missing, rp)
 	}
+	c.marks = protocol.CompactionOf(rp)
 	batches := rp.RecordBatches
 	if c.overlap == nil {
 		if c.staysDiverged(told, rp.LogStartOffset) {
@@ -218,6 +220,9 @@ func (c *copier) append(at fetcher.Position, batches []byte, sourceEnd int64) fe
 		return c.awaitEpoch(run.nextEpoch)
 	case !run.isEmpty() && run.first < tail.End && tail.Start < tail.End:
 		return c.diverged("its batch at offset %d reaches beyond this log's end, %d", run.first, tail.End)
+	}
+	if err := c.judgeGaps(tail, at.Offset, &run, sourceEnd); err != nil {
+		return c.retry(err)
 	}
 	if err := c.begin(tail, at.Offset, &run, sourceEnd); err != nil {
 		return c.failed(err)

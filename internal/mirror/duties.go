@@ -19,7 +19,8 @@ func (s *Service) Due() (due []duty.Work) {
 		}
 		status, l := s.describe(img, m, false), s.link(m.Name)
 		for _, row := range status.Partitions {
-			if row.Phase != protocol.PhaseMirroring || row.Problem != "" || len(status.Problems) > 0 {
+			hasFlaw := row.Problem == protocol.MissedTombstones || row.Problem == protocol.SourceStale // it still copies
+			if row.Phase != protocol.PhaseMirroring || row.Problem != "" && !hasFlaw || len(status.Problems) > 0 {
 				continue
 			}
 			w := duty.Work{Duty: duty.Mirror, Subject: fmt.Sprintf("%s-%d of mirror %s", row.Topic, row.Partition, m.Name), Progress: row.End}

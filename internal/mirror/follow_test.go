@@ -125,14 +125,14 @@ func TestSchemasFollow(t *testing.T) {
 		foreign := &kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"CONFIG","subject":"first","magic":0}`), Value: []byte(`{"compatibilityLevel":"FULL"}`)}
 		must(t, a.client.ProduceSync(t.Context(), foreign).FirstErr())
 		b.promote()
-		if next, err := b.register("third", `"int"`); err != nil || next != id+1 {
-			t.Errorf("a registration after the promotion has the id %d, %v; want %d", next, err, id+1)
+		if next, err := b.register("third", `"int"`); err != nil || next <= id {
+			t.Errorf("a registration after the promotion has the id %d, %v; want one above %d", next, err, id)
 		}
 	})
 }
 
 // The source has assigned ids that were not copied. Records that were copied may have them, so the
-// destination skips them, once, whatever its first write is.
+// destination skips them, once, whatever its first write is. They are ahead of the clock here.
 func TestSchemaIDsAfterFailover(t *testing.T) {
 	t.Parallel()
 	for _, deleted := range []bool{false, true} {
@@ -146,7 +146,11 @@ func TestSchemaIDsAfterFailover(t *testing.T) {
 					t.Errorf("%s has the id %d, %v; want %d", subject, id, err, want)
 				}
 			}
-			expect(a, "copied", `"string"`, 1)
+			const last = 2_000_000_000
+			ahead := &protocol.CallSchemaRegistryRequest{Method: "PUT", URI: "/ottla/last-id/:.__GLOBAL:", Body: []byte(`{"id":2000000000}`)}
+			_, err := a.client.Request(t.Context(), ahead)
+			must(t, err)
+			expect(a, "copied", `"string"`, last+1)
 			time.Sleep(5 * time.Second) // b's registry creates its own _schemas
 			must(t, b.mirrors.Create(t.Context(), protocol.MirrorSpec{Name: "m", Source: "a:9092", Topics: "none", Schemas: true}, false))
 			b.awaitCopy(a, "_schemas")
@@ -154,14 +158,14 @@ func TestSchemaIDsAfterFailover(t *testing.T) {
 			must(t, err)
 			_, err = b.mirrors.FailOver(t.Context(), plan, nil)
 			must(t, err)
-			expect(a, "lost", `"long"`, 2)
-			expect(a, ":.new:lost", `"long"`, 1)
+			expect(a, "lost", `"long"`, last+2)
+			expect(a, ":.new:lost", `"long"`, last+1)
 			if deleted {
 				must(t, b.mirrors.Delete(t.Context(), "m"))
 			}
-			expect(b, "alias", `"string"`, 1)
-			expect(b, "next", `"int"`, 100_002)
-			expect(b, ":.new:next", `"int"`, 100_001)
+			expect(b, "alias", `"string"`, last+1)
+			expect(b, "next", `"int"`, last+100_002)
+			expect(b, ":.new:next", `"int"`, last+100_001)
 		})
 	}
 }

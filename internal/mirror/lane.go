@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/replica/fetcher"
 )
@@ -129,6 +130,7 @@ func (l *lane) NewRequest() (*kmsg.FetchRequest, int32) {
 	l.limit = int(size)
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, int32(fetchWait.Milliseconds()), 1, int32(size)
+	protocol.AskCompaction(req)
 	return req, maxResponseBytes // a session keeps this one
 }
 

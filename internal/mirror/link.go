@@ -232,11 +232,18 @@ func (l *link) advance(c *connection, p *partition) (step *protocol.MirrorStep, 
 		err = c.copy(p, leader, step.SourceEpoch)
 		step.Diverged = p.hasDiverged()
 		due = step.SourceEpoch > state.LeaderEpoch-epochMargin || step.Diverged != state.Mirrored.Diverged
+		if storesFlaws(l.image.Load()) {
+			step.Flaws = p.flaws()
+			due = due || step.Flaws != state.Mirrored.Flaws
+		}
 		poll = errors.Is(err, replica.ErrOpening)
 	case protocol.PhaseStopping:
 		var stop replica.MirrorStop
 		stop, due, err = leader.Stop()
 		step.End, step.Reset, step.LastEpoch, step.SourceEnd = stop.End, stop.Reset, stop.LastEpoch, p.sourceEnd()
+		if due && storesFlaws(l.image.Load()) {
+			step.Flaws = flawsFrom(p.flaws(), leader.LogStartOffset())
+		}
 		poll = !due
 	}
 	if err != nil {

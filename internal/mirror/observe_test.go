@@ -91,7 +91,7 @@ func TestMetricsAndHealth(t *testing.T) {
 			"partition_lag_records m 0 orders": {0, 0}, "partition_lag_records m 1 orders": {3, 3}, "partition_lag_seconds m 1 orders": {59, 62},
 			"partition_problem m 1 lag_nears_limit orders": {1, 1},
 		})
-		if n := len(b.series(b.metrics)); n != 22 { // as docs/reference/metrics.md says
+		if n := len(b.series(b.metrics)); n != 24 { // as docs/reference/metrics.md says
 			t.Errorf("a mirror has %d series", n)
 		}
 		if text := b.expectHealth(health.MirrorLag); !strings.Contains(text, "mirror m") || !strings.Contains(text, "orders-1: The lag is") {

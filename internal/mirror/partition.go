@@ -42,6 +42,10 @@ type partition struct {
 		// diverged says that the logs have differed, and have not been found equal since. The link
 		// has the controller store that, since the source may delete the evidence.
 		diverged bool
+		// flaws are stored by the controller too, when the link finds that they differ.
+		flaws protocol.MirrorFlaws
+		// upstreamLagMs is [protocol.Upstream.LagMs] as of the last survey.
+		upstreamLagMs int64
 		// batchEpoch is that of a batch which waits for a later leader epoch here.
 		batchEpoch int32
 		// began is the source's log start at which the log has begun, if that was within a batch.
@@ -61,6 +65,7 @@ func (p *partition) follow(state *metadata.Partition) {
 	if was == nil || was.Mirrored.Epoch != state.Mirrored.Epoch {
 		p.phaseSince = time.Now()
 	}
+	p.followFlaws(was, state)
 	if state.Mirrored.Diverged && (was == nil || !was.Mirrored.Diverged) && !p.hasDiverged() {
 		p.halt(protocol.SourceTruncated, "An earlier leader has found that the source's log was truncated or recreated. %s", recopyRemedy)
 	}

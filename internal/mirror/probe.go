@@ -94,7 +94,10 @@ func (s *source) probePartitions(ctx context.Context, found *survey) (all []prot
 			if p.err != nil {
 				errs.add(fmt.Errorf("partition %d of %s: %w", id, name, p.err))
 			}
-			all = append(all, protocol.ProbedPartition{Topic: name, Partition: int32(id), Start: p.start, LastStable: p.lastStable, End: p.end})
+			all = append(all, protocol.ProbedPartition{
+				Topic: name, Partition: int32(id), Start: p.start, LastStable: p.lastStable, End: p.end,
+				Stale: p.upstream.Stale != "" || p.upstream.Lag != 0 || p.upstream.LagMs < 0,
+			})
 		}
 	}
 	return all, errs.err()

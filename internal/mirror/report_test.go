@@ -52,7 +52,7 @@ func TestVerifyCompacted(t *testing.T) {
 			t.Errorf("while the tombstone's offset is not copied: %+v", p)
 		}
 		must(t, b.mirrors.Resume(t.Context(), "m", nil))
-		b.awaitCopy(a, "table")
+		b.await("all records", func(m mirrors.Mirror) bool { return m.Partitions[0].End == 8 })
 		if p := b.verify(); p.Verdict != mirrors.Differs || p.Offset != 1 {
 			t.Errorf("without the tombstone: %+v", p)
 		}

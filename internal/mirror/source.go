@@ -109,7 +109,10 @@ type sourcePartition struct {
 	// undeletable is the offset down to which the source can take back its deletions. It comes with
 	// start, and is that if the source cannot.
 	undeletable int64
-	err         error // why there is no leader, or an offset is missing
+	// isCopy says that a mirror of the source copies the partition. It and upstream come with start.
+	isCopy   bool
+	upstream protocol.Upstream
+	err      error // why there is no leader, or an offset is missing
 }
 
 var (
@@ -254,6 +257,7 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 	asksStart := b.timestamp == replica.EarliestTimestamp
 	if asksStart {
 		protocol.AskUndeletable(req)
+		protocol.AskUpstream(req)
 	}
 	type key struct {
 		topic     string
@@ -284,6 +288,7 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 				delete(missing, key{t.Topic, rp.Partition})
 				if asksStart {
 					p.undeletable = protocol.Undeletable(&rp)
+					p.upstream, p.isCopy = protocol.UpstreamOf(&rp)
 				}
 				if *b.field(p) = rp.Offset; rp.ErrorCode != 0 {
 					p.err = fmt.Errorf("list the offsets at the source: %w", explain(kerr.ErrorForCode(rp.ErrorCode), "Read on the topic"))

@@ -44,46 +44,80 @@ func DescribeTopics(img *metadata.Image, visible func(topic string) bool) (all [
 }
 
 func (s *Service) describe(img *metadata.Image, m *metadata.Mirror, allPartitions bool) protocol.MirrorStatus {
-	status := protocol.MirrorStatus{Spec: m.MirrorSpec, State: m.State, SinceMs: m.SinceMs}
+	d := s.newDescriber(m)
+	status := protocol.MirrorStatus{Spec: m.MirrorSpec, State: m.State, SinceMs: m.SinceMs, Bytes: d.bytes, Problems: d.problems}
 	status.Spec.SourceConfig = nil
-	var led map[topicpartition.ByID]*partition
-	var cleanups map[string]cleanup
-	var seen *survey
-	if l := s.link(m.Name); l != nil {
-		status.Bytes, led = l.bytes.Load(), l.partitions()
-		if c, _ := l.current(); c != nil {
-			status.Problems = c.failures.problems()
-			cleanups, seen = *c.watcher.cleanups.Load(), c.watcher.survey()
-		}
-	}
-	now := time.Now()
 	for t := range img.MirroredTopics(m.Name) {
 		for id, state := range t.Partitions() {
-			leads := state.Leader == s.o.View.NodeID
-			if state.Mirrored == nil || !leads && !allPartitions {
-				continue
+			if state.Mirrored != nil && (allPartitions || state.Leader == s.o.View.NodeID) {
+				status.Partitions = append(status.Partitions, d.row(t, id, state))
 			}
-			row := storedRow(t.Name, id, state)
-			r, err := s.o.Replicas.Get(t.ID, id)
-			if leads && err == nil && state.Mirrored.IsReadOnly() {
-				row.Start, row.End = r.CommittedRange()
-				row.Durable = row.End
-			}
-			p := led[topicpartition.ByID{TopicID: t.ID, Partition: id}]
-			if p != nil && leads {
-				p.describe(&row, m, cleanups[t.Name].lagLimit, now)
-			}
-			if _, source, surveyErr := seen.find(t.Name, id, state.Mirrored); surveyErr == nil && row.Problem == "" && row.End >= 0 && row.Phase == protocol.PhaseMirroring {
-				describeMissedMarker(&row, r.LastStableOffset(), source)
-			}
-			if p != nil && leads && row.Problem == "" && row.Phase == protocol.PhaseMirroring {
-				p.describeOlder(&row)
-				p.describeUnsent(&row)
-			}
-			status.Partitions = append(status.Partitions, row)
 		}
 	}
 	return status
+}
+
+// A describer has what this broker knows of a mirror at one time.
+type describer struct {
+	o        *Options
+	mirror   *metadata.Mirror
+	now      time.Time
+	bytes    int64
+	problems []string
+	led      map[topicpartition.ByID]*partition
+	cleanups map[string]cleanup
+	seen     *survey
+}
+
+func (s *Service) newDescriber(m *metadata.Mirror) *describer {
+	d := &describer{o: &s.o, mirror: m, now: time.Now()}
+	if l := s.link(m.Name); l != nil {
+		d.bytes, d.led = l.bytes.Load(), l.partitions()
+		if c, _ := l.current(); c != nil {
+			d.problems = c.failures.problems()
+			d.cleanups, d.seen = *c.watcher.cleanups.Load(), c.watcher.survey()
+		}
+	}
+	return d
+}
+
+// row describes a mirrored partition.
+func (d *describer) row(t *metadata.Topic, id int32, state *metadata.Partition) protocol.MirrorPartition {
+	leads := state.Leader == d.o.View.NodeID
+	row, flaws := storedRow(t.Name, id, state), state.Mirrored.Flaws
+	r, err := d.o.Replicas.Get(t.ID, id)
+	if leads && err == nil && state.Mirrored.IsReadOnly() {
+		row.Start, row.End = r.CommittedRange()
+		row.Durable = row.End
+	}
+	p := d.led[topicpartition.ByID{TopicID: t.ID, Partition: id}]
+	if p != nil && leads {
+		p.describe(&row, d.mirror, d.cleanups[t.Name].lagLimit, d.now)
+	}
+	if _, source, surveyErr := d.seen.find(t.Name, id, state.Mirrored); surveyErr == nil && row.Problem == "" && row.End >= 0 && row.Phase == protocol.PhaseMirroring {
+		describeMissedMarker(&row, r.LastStableOffset(), source)
+	}
+	if p != nil && leads && row.Problem == "" && row.Phase == protocol.PhaseMirroring {
+		p.describeOlder(&row)
+		p.describeUnsent(&row)
+	}
+	if p != nil && leads && row.Phase == protocol.PhaseMirroring {
+		flaws = p.flaws()
+		p.addUpstreamLag(&row)
+	}
+	describeFlaws(&row, d.mirror, flaws)
+	return row
+}
+
+// addUpstreamLag adds the lag of a source that is a mirror itself to a row's.
+func (p *partition) addUpstreamLag(row *protocol.MirrorPartition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if row.LagMs < 0 || p.mu.upstreamLagMs < 0 {
+		row.LagMs = -1
+		return
+	}
+	row.LagMs += p.mu.upstreamLagMs
 }
 
 // describeMissedMarker adds a problem to a row if the log has all that the source had, and yet a

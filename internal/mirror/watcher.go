@@ -30,7 +30,22 @@ type watcher struct {
 type cleanup struct {
 	lagLimit    time.Duration
 	mayEndInGap bool
+	// described says that the source has shown the settings.
+	described, compacts, tiered bool
+	deleteRetention             time.Duration
 }
+
+func newCleanup(settings map[string]string) cleanup {
+	ms, err := strconv.ParseInt(settings["delete.retention.ms"], 10, 64)
+	return cleanup{
+		lagLimit: lagLimit(settings), mayEndInGap: mayEndInGap(settings), described: err == nil,
+		compacts: strings.Contains(settings["cleanup.policy"], "compact"), tiered: settings["remote.storage.enable"] == "true",
+		deleteRetention: time.Duration(min(ms, century.Milliseconds())) * time.Millisecond,
+	}
+}
+
+// century stands for a retention without a limit.
+const century = 100 * 365 * 24 * time.Hour
 
 // cleanupsInterval is how often a topic's retention is read.
 const cleanupsInterval = time.Minute
@@ -145,6 +160,9 @@ func (w *watcher) updatePartition(ctx context.Context, p *partition, found *surv
 		return nil
 	}
 	p.observe(found.at, leader.LogEndOffset(), sp.end)
+	if p.observeUpstream(sp.upstream) {
+		w.link.wake()
+	}
 	if c := p.copier.Load(); c == nil || c.leader != leader || !c.isCopying() {
 		return nil
 	}
@@ -182,7 +200,7 @@ func (w *watcher) readCleanups(ctx context.Context, topics []string) {
 	}
 	cleanups := map[string]cleanup{}
 	for topic, s := range settings {
-		cleanups[topic] = cleanup{lagLimit(s.values), mayEndInGap(s.values)}
+		cleanups[topic] = newCleanup(s.values)
 	}
 	w.cleanups.Store(&cleanups)
 	w.cleanupsAt = time.Now()
@@ -191,7 +209,6 @@ func (w *watcher) readCleanups(ctx context.Context, topics []string) {
 // lagLimit returns the lag at which a topic with these settings may lose records or tombstones
 // that are not copied; 0 if there is none.
 func lagLimit(settings map[string]string) (limit time.Duration) {
-	const century = 100 * 365 * 24 * time.Hour
 	for policy, key := range map[string]string{"delete": "retention.ms", "compact": "delete.retention.ms"} {
 		ms, err := strconv.ParseInt(settings[key], 10, 64)
 		if err != nil || ms < 0 || ms > century.Milliseconds() || !strings.Contains(settings["cleanup.policy"], policy) {

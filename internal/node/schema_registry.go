@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/auth"
+	"ottla/internal/base/rebinding"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/capacity"
 	"ottla/internal/host/security"
@@ -71,7 +72,7 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 		MayStoreLenient: func() bool { return n.view.Image().Supports(protocol.OttlaVersion2) },
 	})
 	server := &http.Server{
-		Handler: authenticated(users, n.Audit(), b.SchemasAPI), MaxHeaderBytes: registryHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		Handler: unlessRebound(n.registryNames(address), authenticated(users, n.Audit(), b.SchemasAPI)), MaxHeaderBytes: registryHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: registryHeaderTimeout, ReadTimeout: registryRequestTimeout, WriteTimeout: registryRequestTimeout,
 	}
 	return service{
@@ -86,6 +87,29 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 		},
 		metrics: []prometheus.Collector{b.Schemas, b.Validator},
 	}, nil
+}
+
+// registryNames returns the host names at which browsers may use a registry that listens on an
+// address.
+func (n *Node) registryNames(address string) []string {
+	names := append([]string{rebinding.HostOf(address)}, n.view.Static.List("ottla.console.hosts")...)
+	for _, e := range n.listeners.Advertised(protocol.OnBroker) {
+		names = append(names, e.Host)
+	}
+	return names
+}
+
+// unlessRebound refuses the requests that a web page may have sent after DNS rebinding. A GET of
+// such a page has no header Origin.
+func unlessRebound(names []string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if rebinding.Suspects(names, r) {
+			rest.WriteError(w, state.Errorf(state.Forbidden, "This node is not known as %s, and a browser has sent the request. "+
+				"Use the node's IP address, or add that name to ottla.console.hosts.", rebinding.HostOf(r.Host)))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // authenticated gives each request the session of its client, or refuses it.

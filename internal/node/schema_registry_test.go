@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/base/vfs"
 	"ottla/internal/node"
 	"ottla/internal/observe/health"
@@ -101,6 +103,44 @@ func avroBody(name string) string {
 func foreignVersion(subject string, id int) (key, value string) {
 	return fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject),
 		fmt.Sprintf(`{"subject":%q,"version":1,"id":%d,"schema":"{\"type\": \"fixed\", \"name\": \"F\", \"size\": %[2]d}","deleted":false}`, subject, id)
+}
+
+func TestSchemaRegistryRefusesReboundPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startRegistry(t, testnode.NewDisk(t), map[string]string{"ottla.console.hosts": "kafka.example"})
+		defer testnode.MustClose(t, r.Node)
+		for _, c := range []struct {
+			host, agent string
+			want        int
+		}{{"page.example", "Mozilla/5.0", 403}, {"page.example", "curl", 200}, {"node:8081", "Mozilla/5.0", 200}, {"kafka.example", "Mozilla/5.0", 200}} {
+			req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, r.url+"/schemas", nil) // the URL is valid
+			req.Host, req.Header["User-Agent"] = c.host, []string{c.agent}
+			resp, err := r.http.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _ = resp.Body.Close(); resp.StatusCode != c.want {
+				t.Errorf("%+v: the status is %d", c, resp.StatusCode)
+			}
+		}
+	})
+}
+
+// The cluster gets foreign records while its registry is off.
+func TestSchemaRegistryAvoidsForeignIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := testnode.NewDisk(t)
+		r := startRegistry(t, disk, map[string]string{"ottla.schema.registry.listener": ""})
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Version, req.Topics = 5, []kmsg.CreateTopicsRequestTopic{{Topic: "copy", NumPartitions: 1, ReplicationFactor: 1}}
+		protocol.SetForeignRecords(&req.Topics[0])
+		testnode.Ask[*kmsg.CreateTopicsResponse](r.connect(), req)
+		testnode.MustClose(t, r.Node)
+
+		r = startRegistry(t, disk, nil)
+		defer testnode.MustClose(t, r.Node)
+		r.expect("POST /subjects/a-value/versions", avroBody("A"), `"id":10000`) // a million, and the seconds since 2000
+	})
 }
 
 func TestSchemaRegistrySurvivesPowerCut(t *testing.T) {

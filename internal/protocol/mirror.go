@@ -105,6 +105,8 @@ type AlterMirrorRequest struct {
 	// start, if that is beyond their end and at most at the offset. An offset of -1 allows nothing.
 	Skip         []MirrorOffsets
 	ValidateOnly bool
+	// DefaultSchemas has the broker decide Spec.Schemas for CreateMirror, by the two clusters.
+	DefaultSchemas bool `own:"added"`
 }
 
 // MirrorOffsets has an offset for each partition of a topic.
@@ -166,7 +168,7 @@ type SourceACL struct {
 //   - claiming: the log ends at End, so that the topic is released unless that is 0
 //   - claimed: no report has taken the topic over in time, so that it is released
 //   - truncating: all replicas have truncated, so that mirroring may begin
-//   - mirroring: the leader epoch is to be above SourceEpoch, and Diverged is to be stored
+//   - mirroring: the leader epoch is to be above SourceEpoch, and Diverged and Flaws are to be stored
 //   - stopping: the log is replicated up to Reset, so that it may become writable
 type MirrorStep struct {
 	TopicID     [16]byte
@@ -177,6 +179,20 @@ type MirrorStep struct {
 	End, SourceEnd, Reset int64
 	LastEpoch             int32
 	Diverged              bool
+	Flaws                 MirrorFlaws `own:"added"`
+}
+
+// MirrorFlaws say why a copy may be wrong although it has all offsets of its source. The metadata
+// log has them as JSON, from [OttlaVersion4] on.
+type MirrorFlaws struct {
+	// MissedBelow is the offset below which the source's compaction may have removed tombstones or
+	// transaction markers before they were copied; 0 if it has not.
+	MissedBelow int64 `json:"missedBelow,omitempty"`
+	// HarmlessBelow is the offset below which the source has removed only tombstones and markers of
+	// records that the copy never had.
+	HarmlessBelow int64 `json:"harmlessBelow,omitempty"`
+	// StaleSource is [Upstream.Stale], as it was last seen.
+	StaleSource string `json:"staleSource,omitempty"`
 }
 
 // A ReportMirrorResponse says why parts of a report were refused, each in a sentence.
@@ -247,6 +263,10 @@ type MirrorPartition struct {
 	LagMs, LimitMs int64
 	Problem        MirrorProblem
 	Message        string // about the problem: its cause and the remedy
+	// MissedTombstones and StaleSource say that the partition has the problem [MissedTombstones] or
+	// [SourceStale], also if Problem is a more urgent one.
+	MissedTombstones bool `own:"added"`
+	StaleSource      bool `own:"added"`
 }
 
 // A MirrorProblem is what is wrong with a mirrored partition; empty if nothing is.
@@ -261,6 +281,11 @@ const (
 	LagNearsLimit   MirrorProblem = "lag_nears_limit"
 	LateWrites      MirrorProblem = "late_writes"     // at the source, after a promotion
 	OlderAtSource   MirrorProblem = "older_at_source" // records before the copy's start
+	// MissedTombstones says that compaction may have removed tombstones or markers at the source
+	// before they were copied.
+	MissedTombstones MirrorProblem = "missed_tombstones"
+	// SourceStale says that the source is itself a mirror, which is paused or has a problem.
+	SourceStale MirrorProblem = "source_stale"
 )
 
 // Halts reports whether a problem says that the source does not continue the partition's log.
@@ -293,6 +318,8 @@ type ProbedPartition struct {
 	Topic                  string
 	Partition              int32
 	Start, LastStable, End int64
+	// Stale says that the partition is itself a copy, which may lack records of its own source.
+	Stale bool `own:"added"`
 }
 
 // A ProbedGroup is a group at the source.

@@ -24,7 +24,7 @@ var mayImport = map[string]string{
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
 	"admin/tables":      "admin protocol",
-	"admin/topiccopy":   "admin admin/rawlog config config/foreign",
+	"admin/topiccopy":   "admin admin/rawlog admin/schemas config config/foreign protocol schema",
 	"audit":             "auth",
 	"audit/trail":       "audit auth",
 	"auth/acl":          "auth",

@@ -3,6 +3,18 @@ package main
 // mirrorMutants are as scriptMutants, for the scripts about mirrors.
 var mirrorMutants = []mutant{
 	{
+		name: "a new leader forgets that tombstones were missed", file: "internal/mirror/partition.go",
+		old:    "p.followFlaws(was, state)",
+		new:    "",
+		script: "mirror-misses-tombstones.txt",
+	},
+	{
+		name: "a mirror hides that it is paused from its own mirrors", file: "internal/mirror/flaws.go",
+		old:    "d.mirror.State == protocol.Paused",
+		new:    "false",
+		script: "mirror-of-paused-mirror.txt",
+	},
+	{
 		name: "an update of a mirror moves groups back", file: "internal/mirror/follow.go",
 		old:    "pass(ctx, true, req.Final)",
 		new:    "pass(ctx, true, req.Final || true)",

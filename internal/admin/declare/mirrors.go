@@ -27,6 +27,8 @@ type mirror struct {
 	spec         protocol.MirrorSpec // without SourceConfig and TopicConfig
 	sourceConfig sourceConfig
 	config       map[string]string
+	// defaultFollow says that the file lacks follow, so that the cluster decides about schemas.
+	defaultFollow bool
 }
 
 func (s declaredMirrors) read(v value) {
@@ -52,7 +54,7 @@ func readMirror(name string, v value) mirror {
 	}
 	switch follow := f.get("follow"); {
 	case follow.node == nil:
-		m.spec.Settings, m.spec.Offsets = true, true
+		m.spec.Settings, m.spec.Offsets, m.defaultFollow = true, true, true
 	case !follow.isSet():
 		follow.fail("follow has no value; write [] for records only, or remove the line")
 	default:
@@ -142,7 +144,11 @@ func (m mirror) planCreation(p *planner) (err error) {
 	if spec.SourceConfig, err = m.sourceConfig.resolve(p, spec.Source); err != nil {
 		return err
 	}
-	s := Step{Action: Create, Resource: "mirror " + spec.Name, run: func(ctx context.Context, dryRun bool) error { return p.mirrors.Create(ctx, spec, dryRun) }}
+	create := p.mirrors.Create
+	if m.defaultFollow {
+		create = p.mirrors.CreateWithSchemas
+	}
+	s := Step{Action: Create, Resource: "mirror " + spec.Name, run: func(ctx context.Context, dryRun bool) error { return create(ctx, spec, dryRun) }}
 	for _, f := range mirrorFields(&spec) {
 		if f.text != "" {
 			s.Details = append(s.Details, f.key+": "+f.text)
@@ -166,6 +172,9 @@ func (m mirror) planUpdate(p *planner, actual *mirrors.Mirror) (err error) {
 		}
 	}
 	spec, s := m.spec, topicConfigStep(actual, have, set)
+	if m.defaultFollow {
+		spec.Schemas = actual.Spec.Schemas
+	}
 	before := mirrorFields(&actual.Spec)
 	for i, f := range mirrorFields(&spec) {
 		if f != before[i] {

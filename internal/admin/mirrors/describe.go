@@ -56,8 +56,11 @@ type Partition struct {
 	LagSeconds   float64                `json:"lag_seconds" doc:"since it last had all records of the source; -1 if unknown"`
 	LimitSeconds float64                `json:"limit_seconds" doc:"the lag at which the source may delete what is not copied; -1 for none or unknown"`
 	Aborted      int64                  `json:"aborted_transactions" doc:"when it stopped; -1 before"`
-	Problem      protocol.MirrorProblem `json:"problem" doc:"empty, source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes or older_at_source"`
+	Problem      protocol.MirrorProblem `json:"problem" doc:"empty, source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes, older_at_source, missed_tombstones or source_stale"`
 	Message      string                 `json:"message" doc:"the problem's cause and remedy"`
+	// These hold also while Problem is a more urgent one.
+	MissedTombstones bool `json:"missed_tombstones,omitempty" doc:"the copy may have deleted keys, and aborted records that count as committed"`
+	StaleSource      bool `json:"source_stale,omitempty" doc:"the source was last seen as a mirror that was paused or had a problem"`
 
 	lastEpoch     int32
 	sourceTopicID string
@@ -256,7 +259,7 @@ func newPartition(row *protocol.MirrorPartition) Partition {
 	p := Partition{
 		Topic: row.Topic, Partition: row.Partition, Leader: row.Leader, Phase: row.Phase, Start: row.Start, End: row.CommittedEnd(), SourceEnd: row.SourceEnd, Lag: -1,
 		LagSeconds: seconds(row.LagMs), LimitSeconds: seconds(row.LimitMs), Aborted: row.Aborted, Problem: row.Problem, Message: row.Message,
-		lastEpoch: row.LastEpoch, sourceTopicID: row.SourceTopicID,
+		MissedTombstones: row.MissedTombstones, StaleSource: row.StaleSource, lastEpoch: row.LastEpoch, sourceTopicID: row.SourceTopicID,
 	}
 	if p.End >= 0 && p.SourceEnd >= 0 {
 		p.Lag = max(p.SourceEnd-p.End, 0)

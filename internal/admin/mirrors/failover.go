@@ -48,7 +48,9 @@ func (c *Client) FailOver(ctx context.Context, plan Failover, progress func(Prog
 	for i := range m.Partitions {
 		p := &m.Partitions[i]
 		if before, ok := planned[p.key()]; ok {
-			p.LagSeconds = before.LagSeconds              // a partition that has stopped no longer knows it
+			p.LagSeconds = before.LagSeconds                                   // a partition that has stopped no longer knows it
+			p.MissedTombstones = p.MissedTombstones || before.MissedTombstones // they are stored only from level 4 on
+			p.StaleSource = p.StaleSource || before.StaleSource
 			if p.SourceEnd < 0 && before.SourceEnd >= 0 { // its leader has changed since
 				p.SourceEnd, p.Lag = before.SourceEnd, max(before.SourceEnd-p.End, 0)
 			}

@@ -91,6 +91,12 @@ func (c *Client) Create(ctx context.Context, spec protocol.MirrorSpec, dryRun bo
 	return c.alter(ctx, &protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: dryRun})
 }
 
+// CreateWithSchemas is [Client.Create] for a user who has not said what follows. Schemas then follow
+// if the source has a registry. It fails if that has schemas which cannot follow.
+func (c *Client) CreateWithSchemas(ctx context.Context, spec protocol.MirrorSpec, dryRun bool) error {
+	return c.alter(ctx, &protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: dryRun, DefaultSchemas: true})
+}
+
 // AwaitTopics returns a mirror that was created or updated, once it has the topics that the source
 // has now. If some cannot be mirrored, its problems say why. After the client's timeout it
 // returns the mirror as far as it is.

@@ -44,6 +44,8 @@ type PromoteOptions struct {
 	SkipOlder bool          // partitions may have the problem [protocol.OlderAtSource]
 	// SkipGroupCheck allows that the source does not show whether all its groups were seen.
 	SkipGroupCheck bool
+	// SkipTombstoneCheck allows that partitions have the problem [protocol.MissedTombstones].
+	SkipTombstoneCheck bool
 }
 
 // A RefusedError says why a mirror cannot be promoted or reversed yet. Nothing was changed.
@@ -94,7 +96,7 @@ func (c *Client) PlanPromotion(ctx context.Context, name string, o PromoteOption
 	plan.Older = olderAtSource(&m, plan.source)
 	plan.Notes = m.differences
 	// What stopping the clients does not cure comes first.
-	obstacles := slices.Concat(unfollowed, m.Blocked(), halted(&m), unlisted(&m, plan.source), plan.lacksOlder(&m), plan.doubts(&m, plan.source), activity(before, plan.source))
+	obstacles := slices.Concat(unfollowed, m.Blocked(), halted(&m), unlisted(&m, plan.source), plan.flaws(&m, plan.source), plan.lacksOlder(&m), plan.doubts(&m, plan.source), activity(before, plan.source))
 	if len(obstacles) > 0 {
 		return plan, &RefusedError{what, obstacles}
 	}
@@ -156,7 +158,7 @@ func (c *Client) catchUp(ctx context.Context, plan Promotion, progress func(Prog
 	if err != nil {
 		return err
 	}
-	if obstacles := slices.Concat(activity(plan.source, now), unlisted(&m, now), plan.lacksOlder(&m), plan.doubts(&m, now)); len(obstacles) > 0 {
+	if obstacles := slices.Concat(activity(plan.source, now), unlisted(&m, now), plan.flaws(&m, now), plan.lacksOlder(&m), plan.doubts(&m, now)); len(obstacles) > 0 {
 		return &RefusedError{what, obstacles}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/registry/state"
 )
 
 // Names returns the names of the subjects of all contexts that the client may read, sorted, without
@@ -17,6 +18,18 @@ func (r *Registry) Names(ctx context.Context) ([]string, error) {
 	names, err := list(ctx, r, request{what: "list subjects", path: "/subjects", query: url.Values{"limit": {strconv.Itoa(longPageSize)}}}, itself[string])
 	slices.Sort(names)
 	return names, err
+}
+
+// IDs returns the ids of the schemas of all contexts that the client may read, with softly deleted
+// ones. The caller owns the map.
+func (r *Registry) IDs(ctx context.Context) (map[int32]bool, error) {
+	query := url.Values{"deleted": {"true"}, "summary": {"true"}, "subjectPrefix": {state.AnyContext}, "limit": {strconv.Itoa(longPageSize)}}
+	versions, err := list(ctx, r, request{what: "list the schema ids", path: "/schemas", query: query}, Version.String)
+	ids := make(map[int32]bool, len(versions))
+	for _, v := range versions {
+		ids[v.ID] = true
+	}
+	return ids, err
 }
 
 // A Use is a version that has a certain schema.

@@ -32,9 +32,13 @@ func (p *Plan) Run(ctx context.Context) error {
 	if err := w.connect(ctx); err != nil {
 		return err
 	}
+	ids := &idGuard{Plan: p}
 	for p.unread() > 0 && ctx.Err() == nil {
 		if !slices.ContainsFunc(p.partitions, func(part *partition) bool { return len(part.pending) > 0 }) {
 			if err := p.fetch(ctx); err != nil {
+				return err
+			}
+			if err := ids.admitPending(ctx); err != nil {
 				return err
 			}
 			if err := w.admitPending(ctx); err != nil {

@@ -34,6 +34,8 @@ type Copier struct {
 
 	Replicas int16             // of a new destination; -1: as the source, at most one for each broker
 	Settings map[string]string // override those of the source in a new destination
+	// TrustSchemaIDs allows records whose ids another cluster may have given to other schemas.
+	TrustSchemaIDs bool
 
 	Timeout  time.Duration // of a request
 	Patience time.Duration // how long to go on while nothing can be read or written
@@ -72,6 +74,8 @@ type Plan struct {
 	settings   settings
 	partitions []*partition // by number
 	groups     []string     // that may get the checkpoints; one, once it has some
+
+	crossesClusters bool
 }
 
 // A partition is the state of the copy of one partition.
@@ -114,6 +118,7 @@ func (c *Copier) Plan(ctx context.Context) (*Plan, error) {
 			c.From, len(source.Partitions), c.To, len(destination.Partitions))
 	}
 	p := &Plan{Copier: c, source: source, groups: checkpointGroups(c.To), Result: Result{From: c.From, To: c.To, Partitions: len(source.Partitions), Created: !exists}}
+	p.crossesClusters = from.Cluster != to.Cluster
 	if err := p.planSettings(ctx, len(to.Brokers)); err != nil {
 		return nil, err
 	}

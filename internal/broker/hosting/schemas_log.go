@@ -100,6 +100,18 @@ func (l *SchemasLog) EndsInFailover(epoch int32) bool {
 	return m == nil || m.State != protocol.Promoted
 }
 
+// HasForeignIDs implements [registry.Log].
+func (l *SchemasLog) HasForeignIDs() bool { return l.View.Image().HasForeignRecords() }
+
+// IsEmpty reports whether _schemas has never had a record. It does not create the topic.
+func (l *SchemasLog) IsEmpty(ctx context.Context) (bool, error) {
+	if schemasPartition(l.View.Image()) == nil {
+		return true, nil
+	}
+	f, err := l.Fetch(ctx, registry.Position{}, 0)
+	return f.End == 0, err
+}
+
 // Check implements [registry.Log].
 func (l *SchemasLog) Check() error {
 	img := l.View.Image()

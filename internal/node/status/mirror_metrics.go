@@ -19,7 +19,7 @@ var (
 		"Largest lag of a mirrored partition led here, as a share of its retention.ms or delete.retention.ms at the source. From 0.5 it is a problem; at 1 records or tombstones may be lost.")
 	mirrorPartitions = mirrorDesc("ottla_mirror_partitions", "Mirrored partitions led here, by phase: claiming, claimed, truncating, mirroring, stopping, or stopped and so writable.", "phase")
 	mirrorProblems   = mirrorDesc("ottla_mirror_problem_partitions",
-		"Mirrored partitions led here that have a problem: source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes or older_at_source.", "problem")
+		"Mirrored partitions led here that have a problem: source_truncated, source_recreated, source_deleted, blocked, lag_nears_limit, late_writes, older_at_source, missed_tombstones or source_stale.", "problem")
 	mirrorLinkProblems = mirrorDesc("ottla_mirror_link_problems", "Lasting failures of a mirror on this broker that are not those of one partition, such as an unreachable source.")
 
 	mirroredLagRecords = mirrorDesc("ottla_mirror_partition_lag_records", "Records that a mirrored partition led here lacks, as of the source's last response.", "topic", "partition")
@@ -72,7 +72,7 @@ func collectMirror(metrics chan<- prometheus.Metric, m *protocol.MirrorStatus) {
 	}
 	problems := map[protocol.MirrorProblem]int{
 		protocol.SourceTruncated: 0, protocol.SourceRecreated: 0, protocol.SourceDeleted: 0, protocol.MirrorBlocked: 0, protocol.LagNearsLimit: 0, protocol.LateWrites: 0,
-		protocol.OlderAtSource: 0,
+		protocol.OlderAtSource: 0, protocol.MissedTombstones: 0, protocol.SourceStale: 0,
 	}
 	lags := map[*prometheus.Desc]float64{} // only the known ones
 	states[m.State] = 1

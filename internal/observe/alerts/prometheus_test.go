@@ -207,6 +207,7 @@ func TestAlertsFire(t *testing.T) {
 			`ottla_problems{job="ottla",instance="b",problem="mirror_blocked",severity="warning"}`: "0+0x6 1+0x200",
 		}, firing{9: "", 10: "OttlaMirrorBlocked"}},
 		{"a mirror's source restarts", series{problem("mirror_blocked", "warning"): "0+0x4 1 1 0+0x200"}, firing{6: "", 10: ""}},
+		{"a mirror misses tombstones", series{problem("mirror_incomplete", "warning"): from5}, firing{9: "", 10: "OttlaMirrorIncomplete"}},
 		{"a mirror stays paused", series{problem("mirror_lag", "warning"): from5}, firing{5: "", 6: "OttlaMirrorLag"}},
 		{"a table meets a gap", series{problem("table_paused", "warning"): from5}, firing{5: "", 6: "OttlaTablePaused"}},
 		{"a table's records do not decode", series{problem("table_undecoded", "warning"): from5}, firing{9: "", 10: "OttlaTableUndecoded"}},

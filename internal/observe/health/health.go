@@ -64,6 +64,7 @@ const (
 	MirrorHalted     Kind = "mirror_halted"  // partitions copy nothing until an administrator decides
 	MirrorBlocked    Kind = "mirror_blocked" // by an error that may pass
 	MirrorLag        Kind = "mirror_lag"
+	MirrorIncomplete Kind = "mirror_incomplete" // it copies, but lacks more than its lag shows
 	MirrorLateWrites Kind = "mirror_late_writes"
 	MirrorReversed   Kind = "mirror_reversed" // a notice of records that were truncated on purpose
 	TablePaused      Kind = "table_paused"    // by its writer
@@ -90,7 +91,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {

@@ -25,6 +25,8 @@ var mirrorTexts = []struct {
 	{protocol.SourceRecreated, MirrorHalted, "The source has recreated a topic, so %s stopped copying", "has", "have"},
 	{protocol.SourceDeleted, MirrorHalted, "The source has deleted records, so %s stopped copying", "has", "have"},
 	{protocol.MirrorBlocked, MirrorBlocked, "%s blocked", "is", "are"},
+	{protocol.MissedTombstones, MirrorIncomplete, "%s missed tombstones or transaction markers", "may have", "may have"},
+	{protocol.SourceStale, MirrorIncomplete, "%s a stale mirror", "copies", "copy"},
 	{protocol.LagNearsLimit, MirrorLag, "%s by half of the source's retention", "lags", "lag"},
 	{protocol.LateWrites, MirrorLateWrites, "%s written at the source after the promotion", "was", "were"},
 	{protocol.OlderAtSource, MirrorNotReady, "%s older records of the source", "lacks", "lack"},
@@ -82,7 +84,7 @@ func mirroredProblems(m *protocol.MirrorStatus, broker int32) (out []Problem) {
 				continue
 			}
 			t.add(Partition{Topic: p.Topic, ID: p.Partition})
-			if p.Phase == protocol.PhaseStopping { // producers wait for it
+			if p.Phase == protocol.PhaseStopping && text.kind != MirrorIncomplete { // producers wait for it
 				severity = Critical
 			}
 		}

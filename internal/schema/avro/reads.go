@@ -17,8 +17,8 @@ const (
 	maxReadSteps = 1 << 21
 )
 
-// Reads applies the specification's rules of schema resolution. Like Java's SchemaCompatibility, it
-// ignores logical types. A pair of named types is reported once, at its shortest path.
+// Reads applies the specification's rules of schema resolution. Unlike Java's SchemaCompatibility,
+// it also compares units. A pair of named types is reported once, at its shortest path.
 func (s *parsed) Reads(writer schema.Schema, options schema.Comparison) []schema.Incompatibility {
 	c := comparison{
 		reader: cmp.Or(options.Reader, "the reader's schema"),
@@ -82,6 +82,9 @@ func (c *comparison) report(p *pair, kind, format string, args ...any) {
 
 func (c *comparison) compare(p *pair) {
 	r, w := p.reader, p.writer
+	if r.kind == w.kind || promotes(w.kind, r.kind) {
+		c.compareUnits(p)
+	}
 	switch {
 	case w.kind == kindUnion:
 		for _, branch := range w.branches {

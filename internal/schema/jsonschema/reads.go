@@ -23,7 +23,7 @@ func (s *parsed) Reads(writer schema.Schema, options schema.Comparison) []schema
 	if options.Lenient {
 		p = lenient
 	}
-	return s.reads(writer.(*parsed), options, p)
+	return append(s.reads(writer.(*parsed), options, p), s.compareUnits(writer.(*parsed), options)...)
 }
 
 func (c *comparison) reasons(reader, writer *node, p policy) (reasons []schema.Incompatibility) {

@@ -11,22 +11,30 @@ import (
 
 // Compile implements [typed.Compiler]. The decoder is a [*typedjson.Plan].
 func (s *parsed) Compile([]byte) (typed.Decoder, error) {
-	texts := map[string]string{rootURL: s.source.Text}
-	for _, i := range s.source.Imports {
-		texts[importURL+url.PathEscape(i.Name)] = i.Text
+	o, err := s.newOutliner()
+	if err != nil {
+		return nil, err
 	}
-	c := columnPlanner{outliner: outliner{documents: map[string]any{}, outlines: map[*node]outline{}}}
-	for address, text := range texts {
-		var err error
-		if c.documents[address], err = readDocument(text); err != nil {
-			return nil, err
-		}
-	}
+	c := columnPlanner{outliner: o}
 	p := c.plan(s.root)
 	if c.steps > maxOutlineSteps {
 		return nil, fmt.Errorf("%w: it has too many alternatives to derive columns from", schema.ErrTooLarge)
 	}
 	return p, nil
+}
+
+func (s *parsed) newOutliner() (o outliner, err error) {
+	texts := map[string]string{rootURL: s.source.Text}
+	for _, i := range s.source.Imports {
+		texts[importURL+url.PathEscape(i.Name)] = i.Text
+	}
+	o = outliner{documents: map[string]any{}, outlines: map[*node]outline{}}
+	for address, text := range texts {
+		if o.documents[address], err = readDocument(text); err != nil {
+			return o, err
+		}
+	}
+	return o, nil
 }
 
 type columnPlanner struct {

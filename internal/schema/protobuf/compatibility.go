@@ -14,7 +14,8 @@ import (
 const maxReasons = 100
 
 // Reads implements [schema.Schema], by the rules of Confluent's registry. Fields match by number,
-// and messages by their name within the package. Unlike Confluent's registry it compares groups.
+// and messages by their name within the package. Unlike Confluent's registry it compares groups,
+// and the scales of decimals.
 //
 // The rules allow three changes after which a parser can reject old data:
 //   - bytes, or a string of proto2, becomes a string that must be valid UTF-8;
@@ -163,6 +164,8 @@ func (c *comparer) field(shown, r, w protoreflect.FieldDescriptor) {
 		changed("FIELD_KIND_CHANGED", "a "+r.Kind().String(), "a "+w.Kind().String())
 	case localName(r.Message()) != localName(w.Message()):
 		changed("FIELD_NAMED_TYPE_CHANGED", typeName(r), typeName(w))
+	case unitOf(r).Misreads(unitOf(w)):
+		changed(schema.UnitChanged, string(unitOf(r)), string(unitOf(w)))
 	default:
 		before := len(c.reasons)
 		c.message(r.Message(), w.Message())
@@ -171,6 +174,18 @@ func (c *comparer) field(shown, r, w protoreflect.FieldDescriptor) {
 				describe(shown), typeName(r), file.Path(), c.reader, c.writer)
 		}
 	}
+}
+
+// unitOf returns the unit that Kafka Connect's converter has declared for a field of a message
+// type. The converter declares none for times.
+func unitOf(f protoreflect.FieldDescriptor) schema.Unit {
+	if f.Message().FullName() != "confluent.type.Decimal" {
+		return ""
+	}
+	if _, scale := declaredDecimal(f); scale >= 0 {
+		return schema.DecimalUnit(scale)
+	}
+	return ""
 }
 
 // encoding returns one kind for all scalar kinds that can be read as each other.

@@ -77,6 +77,12 @@ func fromTimeOfDay(v typed.Value, _ *typed.Arena) (typed.Value, error) {
 // decimalType returns the type that the params of the option confluent.field_meta declare. Without
 // them each value has its own scale, which only a string holds.
 func decimalType(field protoreflect.FieldDescriptor) typed.Type {
+	return typed.DecimalOf(declaredDecimal(field))
+}
+
+// declaredDecimal returns the params of a field's option confluent.field_meta. The scale is -1 if
+// they have none. field may be nil.
+func declaredDecimal(field protoreflect.FieldDescriptor) (precision, scale int) {
 	const fieldMeta, params, key, value = 1088, 2, 1, 2
 	numbers := map[string]int{"precision": typed.MaxPrecision, "scale": -1}
 	var options []byte
@@ -90,7 +96,7 @@ func decimalType(field protoreflect.FieldDescriptor) typed.Type {
 			numbers[string(slices.Concat(bytesFields(entry, key)...))] = n
 		}
 	}
-	return typed.DecimalOf(numbers["precision"], numbers["scale"])
+	return numbers["precision"], numbers["scale"]
 }
 
 // bytesFields returns the values of a message's field that has bytes.

@@ -56,6 +56,9 @@ type Log interface {
 	// EndsInFailover reports whether a log whose last write has a leader epoch is a mirror's copy
 	// that has become writable, and may lack writes of its source.
 	EndsInFailover(epoch int32) bool
+	// HasForeignIDs reports whether the cluster's records may have schema ids that another registry
+	// has assigned.
+	HasForeignIDs() bool
 	// Check returns why the topic's settings would lose schemas, or nil.
 	Check() error
 }

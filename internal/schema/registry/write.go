@@ -81,6 +81,9 @@ func (r *Registry) decideAndAppend(ctx context.Context, c *state.Command) (resul
 			return result, err
 		}
 	}
+	if r.log.HasForeignIDs() {
+		c.LeastID = state.ClockID(time.Now())
+	}
 	c.Done = ctx.Done()
 	records, result, err := r.cursor.state.Decide(c, r.cache)
 	if c.Lease.Release(); c.Lease.Err() != nil {

@@ -134,7 +134,7 @@ var menu = []operation{
 
 	{"raise-epoch", mirrorOp, 1, "topic by", drawRaiseEpoch, raiseEpoch},
 	{"mirror", mirrorOp, 1, "from replicas follow fetchers rate guest", drawCreateMirror, createMirror},
-	{"mirror-promote", mirrorOp, 1, stopUsage + " older last trimmed", drawCrashes, promote},
+	{"mirror-promote", mirrorOp, 1, stopUsage + " older last trimmed missed", drawCrashes, promote},
 	{"mirror-failover", mirrorOp, 1, stopUsage, drawCrashes, failOver},
 	{"mirror-reverse", mirrorOp, 1, "from " + crashUsage, drawCrashes, reverse},
 	{"inherit-schemas", mirrorOp, 0, "from", nil, inheritSchemas},

@@ -123,6 +123,9 @@ func (m *mirror) checkStable(c, source *client, p *partition, row protocol.Mirro
 	if row.Problem == protocol.OlderAtSource && other.logStart < own.logStart {
 		want = row.Problem // the source has undeleted records, or the retention was raised
 	}
+	if row.Problem == protocol.MissedTombstones || row.Problem == protocol.SourceStale {
+		want = row.Problem // checkProblem has accepted it
+	}
 	if other.logStart <= own.lastStable && own.lastStable < other.lastStable {
 		want = protocol.SourceDeleted
 	}
@@ -151,7 +154,10 @@ func (m *mirror) compare(c, source *client, p *partition) {
 		return
 	}
 	v := get(c.history, func() *violation {
-		exact := !p.mirrored.mayMissMarkers()
+		exact := !p.mirrored.missesMarkers()
+		if kept, ok := deletedKey(p, own, other); ok && exact {
+			return violationf("mirror-missed", "%v is the last of its key, which the source has deleted, and no problem is reported", kept)
+		}
 		for _, s := range other.sightings {
 			switch copied, ok := own.at(s.at); {
 			case ok && (copied.origin != s.entry || exact && copied.hidden != s.hidden):
@@ -169,6 +175,31 @@ func (m *mirror) compare(c, source *client, p *partition) {
 	if v != nil {
 		c.fail(v.kind, "node %d as leader of %v: %s", own.leader, p, v.detail)
 	}
+}
+
+// deletedKey returns the last value of a key in a copy's reading, if that of its source lacks the
+// key. Only a tombstone can have removed it there. The history is locked.
+func deletedKey(p *partition, own, other reading) (*entry, bool) {
+	from := p.mirrored.from
+	mayMissTombstone := own.ended.Sub(own.began) >= p.topic.deleteRetention() // while it was read
+	if other.logStart > 0 || mayMissTombstone || from.topic.history.damaged || p.topic.history.damaged || p.mirrored.mayDiffer() {
+		return nil, false
+	}
+	last := map[string]sighting{}
+	for _, s := range own.sightings {
+		if !s.hidden {
+			last[s.key] = s
+		}
+	}
+	for _, s := range other.sightings {
+		delete(last, s.key)
+	}
+	for _, s := range last {
+		if !s.tombstone && s.key != "" {
+			return s.entry, true
+		}
+	}
+	return nil, false
 }
 
 // checkSettings returns an error unless a topic has the settings of its source.
@@ -277,7 +308,7 @@ func (m *mirror) verify(c *client) {
 			// The command goes by the policy of today, which may not explain the gaps.
 			noLongerCompacted := t.everHadPolicy("compact") &&
 				slices.ContainsFunc(t.settings["cleanup.policy"].values[1:], func(a *assignment) bool { return a.value == "delete" })
-			return noLongerCompacted || p.unclean || p.mirrored.from.deleted || p.mirrored.mayDiffer() || p.mirrored.mayMissMarkers() ||
+			return noLongerCompacted || p.unclean || p.mirrored.from.deleted || p.mirrored.mayDiffer() || p.mirrored.missesMarkers() ||
 				p.mirrored.lacksCorrupt
 		}
 		if len(partitions) > 0 && !get(c.history, func() bool { return c.history.beyondBudget || slices.ContainsFunc(partitions, doubtful) }) {

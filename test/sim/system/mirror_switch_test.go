@@ -111,7 +111,8 @@ func (m *mirror) readSource(source *client) (s sourceState, err error) {
 // destination then has all that the source had before that command. If the source does not continue
 // a partition, it fails over instead. With "older" a script says whether only the source still has
 // the first records of a partition: the command must then refuse, and name them with --skip-older.
-// With "trimmed" it says that the copy must start where the source does.
+// With "trimmed" it says that the copy must start where the source does, and with "missed" that the
+// command must refuse without --skip-tombstone-check.
 //
 // To read the source first is to wait for its coordinators and transactions, which the command has
 // to do by itself. So with "last" a script says that no client starts later, and the source is read
@@ -137,6 +138,9 @@ func promote(r *run, s step) {
 				if err == nil {
 					promoted, err = admin.Promote(ctx, plan, nil)
 				}
+				if err == nil && s.bool("missed") && !options.SkipTombstoneCheck {
+					r.fail("mirror-promote", "the command accepts a copy that has missed tombstones")
+				}
 				if older := s.bool("older"); err == nil && s.text("older") != "" && (older != (len(plan.Older) > 0) || older != options.SkipOlder) {
 					r.fail("mirror-promote", "with %+v the command leaves %+v at the source; want older=%t", options, plan.Older, older)
 				}
@@ -151,6 +155,9 @@ func promote(r *run, s step) {
 				r.sleep(2 * time.Second)
 			case isObstacle(err, "--skip-older"):
 				options.SkipOlder = true
+			case isObstacle(err, "--skip-tombstone-check"):
+				_, _ = m.look(c) // which notes the partitions
+				options.SkipTombstoneCheck = true
 			}
 			return err
 		})
@@ -283,7 +290,9 @@ func (m *mirror) noteStop(c *client, rows []mirrors.Partition) {
 			return m.discover(c, c.bootstrap, row.Topic, row.Partition)
 		})
 		if p := m.partition(row.Topic, row.Partition); p != nil {
-			c.history.update(func() { p.mirrored.end = row.End })
+			c.history.update(func() {
+				p.mirrored.end, p.mirrored.reportedMiss = row.End, p.mirrored.reportedMiss || row.MissedTombstones
+			})
 		}
 	}
 	c.history.update(func() {

@@ -180,6 +180,7 @@ func (m *mirror) look(c *client) (rows map[*partition]protocol.MirrorPartition, 
 			err = errors.Join(err, m.discover(c, broker.id, row.Topic, row.Partition))
 			if p := m.partition(row.Topic, row.Partition); p != nil {
 				rows[p] = row
+				c.history.update(func() { p.mirrored.reportedMiss = p.mirrored.reportedMiss || row.MissedTombstones })
 				m.checkProblem(p, row)
 			}
 		}
@@ -251,7 +252,7 @@ func (m *mirror) discover(c *client, broker int32, topic string, index int32) er
 	return err
 }
 
-// checkProblem fails the run if a partition has stopped copying for a cause that did not occur.
+// checkProblem fails the run if a partition reports a problem whose cause did not occur.
 func (m *mirror) checkProblem(p *partition, row protocol.MirrorPartition) {
 	from := p.mirrored.from
 	justified := get(p.topic.history, func() bool {
@@ -262,6 +263,10 @@ func (m *mirror) checkProblem(p *partition, row protocol.MirrorPartition) {
 			return from.deleted || m.source.history.beyondBudget
 		case protocol.SourceDeleted:
 			return from.deleted || from.mayStartAfter(max(row.End, 0)) || p.mirrored.mayMissMarkers() || p.mirrored.sourceMayTruncate()
+		case protocol.MissedTombstones:
+			return p.mirrored.mayReportMiss()
+		case protocol.SourceStale:
+			return from.mirrored != nil
 		}
 		return true
 	})

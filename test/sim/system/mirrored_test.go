@@ -24,6 +24,8 @@ type mirrored struct {
 	caughtUp bool
 	// lacksCorrupt is set if it has lost a corrupt record that its other replicas had deleted.
 	lacksCorrupt bool
+	// reportedMiss is set once it has said that it may have missed tombstones or markers.
+	reportedMiss bool
 }
 
 // addMirroredLocked makes the copy of a partition the topic's partition with that index.
@@ -110,7 +112,7 @@ func (h *commonHistory) settleCopies() {
 			if m.mayDifferAt(max(origin.offset, 0)) || origin.offset >= m.end {
 				continue
 			}
-			if c.offset = origin.offset; c.txn == nil || m.mayMissMarkers() || m.mayDiffer() {
+			if c.offset = origin.offset; c.txn == nil || m.missesMarkers() || m.mayDiffer() {
 				continue
 			}
 			own := markers[c.producer]
@@ -153,6 +155,21 @@ func (m *mirrored) mayDiffer() bool { return m.mayDifferAt(0) }
 // source has deleted its own records, so that nothing was left to compare.
 func (m *mirrored) mayDifferAt(offset int64) bool {
 	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && (!m.caughtUp || m.from.mayStartAfter(offset))
+}
+
+// mayReportMiss reports whether a copy may say that it has missed tombstones. The source's marks also
+// rise when it forgets leader epochs, or loses their file. The history is locked.
+func (m *mirrored) mayReportMiss() bool {
+	const keptEpochs = 16
+	h := m.source.history
+	return m.mayMissMarkers() || m.sourceMayTruncate() ||
+		m.from.topic.everHadPolicy("compact") && (h.damaged || h.latest[m.from.partitionID].epoch >= keptEpochs)
+}
+
+// missesMarkers reports whether a copy at rest is excused for other outcomes than its source's. It
+// must have said so, unless deletions may have ended the problem before it was seen.
+func (m *mirrored) missesMarkers() bool {
+	return m.mayMissMarkers() && (m.reportedMiss || m.from.topic.everHadPolicy("delete")) || m.from.mirrored != nil && m.from.mirrored.missesMarkers()
 }
 
 // mayMissMarkers reports whether compaction may have removed markers before they were copied. That

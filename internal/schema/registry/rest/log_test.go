@@ -38,6 +38,7 @@ func (l *memoryLog) Append(_ context.Context, batch []byte, _ int32) (int64, err
 func (*memoryLog) IsUnwritable() bool                              { return false }
 func (*memoryLog) IsMirrored(int32) bool                           { return false }
 func (*memoryLog) EndsInFailover(int32) bool                       { return false }
+func (*memoryLog) HasForeignIDs() bool                             { return false }
 func (*memoryLog) ConfirmLeader(context.Context) error             { return nil }
 func (*memoryLog) Leadership() (int32, bool)                       { return 0, true }
 func (*memoryLog) Forward(context.Context, []byte) ([]byte, error) { return nil, registry.ErrNoLeader }

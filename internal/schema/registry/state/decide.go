@@ -49,6 +49,9 @@ type Command struct {
 	// level 2 of ottla.version.
 	AllowUnparsable bool `json:"allowUnparsable,omitempty"`
 
+	// LeastID is the lowest id that a new schema may get. The leader sets it: see [ClockID].
+	LeastID int32 `json:"-"`
+
 	Done  <-chan struct{} `json:"-"` // see [Draft]
 	Lease *budget.Lease   `json:"-"` // likewise
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/quote"
 	"ottla/internal/schema"
 	"ottla/internal/schema/budget"
 	"ottla/internal/schema/formats"
@@ -414,6 +415,11 @@ func (d *Draft) compare(v *Version, backward, forward bool) (reasons []string) {
 	}
 	for _, i := range found {
 		reasons = append(reasons, i.String())
+	}
+	if slices.ContainsFunc(found, func(i schema.Incompatibility) bool { return i.Kind == schema.UnitChanged }) {
+		reasons = append(reasons, fmt.Sprintf("a reader with the other unit would get wrong values: add a new field instead, "+
+			"or if all readers decode each record by its own schema, run `%s`, register the schema, and set the level back",
+			quote.Command("ottla schema config", "--compatibility NONE", d.subject)))
 	}
 	return reasons
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"math"
 	"slices"
+	"time"
 
 	"ottla/internal/schema"
 )
@@ -10,6 +11,21 @@ import (
 // LostIDs is how many ids a lost registry is assumed to have assigned in each context since its
 // topic was last copied: far more than real use, and few enough for 20,000 disasters.
 const LostIDs = 100_000
+
+// ClockID returns the lowest id for a new schema in a cluster that has records of another one. The
+// ids in those records are unknown: their registry may be lost, or may never have been reachable.
+//
+// A fixed number would not do, because the other cluster may have begun at that number for the same
+// reason. So the id counts the seconds since the year 2000. That is above the ids of a registry
+// that counts from 1, and above those that any cluster has taken from its clock before.
+func ClockID(now time.Time) int32 {
+	const (
+		year2000 = 946_684_800
+		// A wrong clock must neither give a low id, nor use up all ids.
+		lowest, highest = 1_000_000, 2_100_000_000
+	)
+	return int32(min(lowest+max(now.Unix()-year2000, 0), highest))
+}
 
 // ReserveLost returns the reservations with which s succeeds a lost registry, whose last known
 // state is copied. That registry may have assigned count more ids in each context, also in contexts

@@ -3,10 +3,19 @@ package state
 import (
 	"math"
 	"testing"
+	"time"
 )
 
 // Each successor starts from the same copy of its predecessor's topic, which lacks the ids of a
 // context that was created later.
+func TestClockID(t *testing.T) {
+	for year, want := range map[int]int32{1970: 1_000_000, 2000: 1_000_000, 2001: 1_000_000 + 366*86400, 9999: 2_100_000_000} {
+		if got := ClockID(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)); got != want {
+			t.Errorf("in %d the id is %d, want %d", year, got, want)
+		}
+	}
+}
+
 func TestReserveLost(t *testing.T) {
 	register := func(tp *topic, subject string, want int32) {
 		t.Helper()

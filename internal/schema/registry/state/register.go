@@ -41,7 +41,7 @@ func (s *State) register(c *Command, cache *formats.Cache) ([]Record, Result, er
 	case importing:
 		v, err = s.importedVersion(d, &submitted)
 	default:
-		v, err = s.newVersion(d, &submitted)
+		v, err = s.newVersion(d, &submitted, c.LeastID)
 	}
 	if err != nil {
 		return nil, Result{}, err
@@ -63,7 +63,7 @@ func (s *State) nextNumber(subject string) (int32, error) {
 	return highest + 1, nil
 }
 
-func (s *State) newVersion(d *Draft, submitted *Submission) (*Version, error) {
+func (s *State) newVersion(d *Draft, submitted *Submission, leastID int32) (*Version, error) {
 	number, err := s.nextNumber(d.subject)
 	switch {
 	case err != nil:
@@ -88,12 +88,13 @@ func (s *State) newVersion(d *Draft, submitted *Submission) (*Version, error) {
 		v.Metadata = v.Metadata.withVersion(number)
 	}
 	v.GUID = v.guid()
-	v.ID, err = s.idFor(v)
+	v.ID, err = s.idFor(v, leastID)
 	return v, err
 }
 
-// idFor returns the id that the content of v has in its context, or else the next one.
-func (s *State) idFor(v *Version) (int32, error) {
+// idFor returns the id that the content of v has in its context, or else the next one from least
+// on.
+func (s *State) idFor(v *Version, least int32) (int32, error) {
 	name := contextOf(v.Subject)
 	for _, id := range s.idsOf(name, v.GUID) {
 		if s.holder(name, id).equal(&v.Content) { // a GUID omits the type, and MD5 has collisions
@@ -104,7 +105,7 @@ func (s *State) idFor(v *Version) (int32, error) {
 	if highest == math.MaxInt32 {
 		return 0, Errorf(NotPermitted, "Context '%s' has used all ids. Register in another context.", name)
 	}
-	return highest + 1, nil
+	return max(highest+1, least), nil
 }
 
 // importedVersion keeps the text as it was submitted, so that the GUID stays that of the source.
