@@ -232,12 +232,7 @@ func (c *Config) deriveQuorum() (err error) {
 // defaultsOfLoneNode lets internal topics have a single replica, unless their
 // settings say otherwise.
 func (c *Config) defaultsOfLoneNode() {
-	for _, name := range []string{
-		"offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-		"transaction.state.log.min.isr", "share.coordinator.state.topic.replication.factor",
-		"share.coordinator.state.topic.min.isr",
-		"rlmm.config.remote.log.metadata.topic.replication.factor", "rlmm.config.remote.log.metadata.topic.min.isr",
-	} {
+	for _, name := range internalReplicationKeys {
 		if !c.IsSet(name) {
 			s := c.settings[name]
 			s.integer, s.text = 1, "1"

@@ -3,6 +3,7 @@ package config
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +21,8 @@ type Describe struct {
 	Names         []string // nil for all; unknown ones are left out
 	Synonyms      bool
 	Documentation bool
+	// Defaults has the defaults of keys that depend on the cluster, in place of the table's.
+	Defaults map[string]int
 }
 
 func (d *Describe) wants(name string) bool { return d.Names == nil || slices.Contains(d.Names, name) }
@@ -33,6 +36,14 @@ func (d *Describe) entry(name string, k *Key, text *string, synonyms []EntrySyno
 		e.Source = synonyms[0].Source
 	}
 	e.IsDefault = e.Source == kmsg.ConfigSourceDefaultConfig
+	if n, ok := d.Defaults[name]; ok {
+		if last := len(synonyms) - 1; last >= 0 && synonyms[last].Source == kmsg.ConfigSourceDefaultConfig {
+			synonyms[last].Value = new(strconv.Itoa(n))
+		}
+		if e.IsDefault {
+			e.Value = new(strconv.Itoa(n))
+		}
+	}
 	if d.Synonyms {
 		e.ConfigSynonyms = synonyms
 	}

@@ -14,11 +14,8 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// Settings that change partitions at once.
-const (
-	minISRKey  = "min.insync.replicas"
-	uncleanKey = "unclean.leader.election.enable"
-)
+// uncleanKey is a setting that changes partitions at once, as minISRKey does.
+const uncleanKey = "unclean.leader.election.enable"
 
 // maxConfigValue is how long a value may be, in bytes. Apache's nodes and clients read no longer
 // strings. Those of a request are never longer, but a list to which requests append may become so.
@@ -113,7 +110,7 @@ func (t *turn) replaceConfig(key resourceKey, configs []kmsg.AlterConfigsRequest
 }
 
 func (t *turn) changeConfig(key resourceKey, configs []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
-	next := maps.Clone(t.image().Config(resource(key)))
+	next := maps.Clone(t.settingsOf(resource(key)))
 	if next == nil {
 		next = map[string]string{}
 	}
@@ -207,6 +204,14 @@ func resource(key resourceKey) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceType(key.kind), Name: key.name}
 }
 
+// settingsOf returns the settings of a resource that are in force.
+func (t *turn) settingsOf(r metadata.Resource) map[string]string {
+	if r == metadata.ClusterDefaults {
+		return t.image().ClusterSettings()
+	}
+	return t.image().Config(r)
+}
+
 // setConfig emits what gives a resource the settings in next. Keys in named were in the request. On
 // brokers they are written even without a change: then a broker reads again what they point to
 // (KAFKA-14136).
@@ -221,8 +226,9 @@ func (t *turn) setConfig(key resourceKey, next map[string]string, named map[stri
 	if err := t.validateConfig(key, next); err != nil {
 		return err
 	}
-	old := t.image().Config(r)
-	if err := t.checkMinISR(key, old, next); err != nil {
+	old, wasChosen := t.image().Config(r), t.image().MinISRChosen()
+	stored, chosen, err := t.storedSettings(r, next, named)
+	if err != nil {
 		return err
 	}
 	if err := t.policies().checkConfig(r, next); err != nil {
@@ -232,10 +238,11 @@ func (t *turn) setConfig(key resourceKey, next map[string]string, named map[stri
 		t.policyCheck = nil
 	}
 	minor := metadata.SettingsBytes(next) <= minorSettingsBytes
-	if err := t.admit(r.Object(), minor, func() { t.emitConfig(r, old, next, named) }); err != nil {
+	if err := t.admit(r.Object(), minor, func() { t.emitConfig(r, old, stored, named) }); err != nil {
 		return err
 	}
-	if old[minISRKey] != next[minISRKey] {
+	t.noteMinISRChosen(chosen)
+	if old[minISRKey] != stored[minISRKey] || chosen != wasChosen {
 		t.minISRChanged(key)
 	}
 	if old[uncleanKey] != next[uncleanKey] {
@@ -302,45 +309,4 @@ func (t *turn) validateConfig(key resourceKey, next map[string]string) error {
 	}
 	_, err := config.ParseClientMetrics(next)
 	return err
-}
-
-// checkMinISR refuses to set min.insync.replicas on a single broker while there is an ELR, which
-// depends on it (KIP-966).
-func (t *turn) checkMinISR(key resourceKey, old, next map[string]string) error {
-	if key.kind != kmsg.ConfigResourceTypeBroker || !t.elr() {
-		return nil
-	}
-	_, had := old[minISRKey]
-	_, has := next[minISRKey]
-	switch {
-	case key.name != "" && has:
-		return refuse(kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
-	case key.name == "" && had && !has:
-		return refuse(kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
-	}
-	return nil
-}
-
-// minISRChanged removes the ELR of partitions whose ISR is large enough now.
-func (t *turn) minISRChanged(key resourceKey) {
-	if !t.elr() {
-		return
-	}
-	var changes []*records.PartitionChangeRecord
-	for topic := range t.image().Topics() {
-		if key.kind == kmsg.ConfigResourceTypeTopic && topic.Name != key.name {
-			continue
-		}
-		for id, p := range topic.Partitions() {
-			if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
-				continue
-			}
-			if r := t.change(topic, id).record(); r != nil {
-				changes = append(changes, r)
-			}
-		}
-	}
-	for _, r := range changes {
-		t.emit(r)
-	}
 }

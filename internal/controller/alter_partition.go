@@ -68,7 +68,7 @@ func (t *turn) alterISR(req *kmsg.AlterPartitionRequest, rt *kmsg.AlterPartition
 	out.LeaderID, out.LeaderEpoch, out.ISR = now.Leader, now.LeaderEpoch, slices.Clone(now.ISR)
 	out.LeaderRecoveryState, out.PartitionEpoch = int8(now.LeaderRecoveryState), now.PartitionEpoch
 	if p.Reassigning() && !now.Reassigning() {
-		t.growInternalTopics() // it may have waited for that
+		t.growAfterReassignment(t.image().Topic(topic.ID))
 	}
 	if now.Leader != req.BrokerID { // the reassignment ended, and another leads
 		return refuse(kerr.NewLeaderElected, "broker %d leads now", now.Leader)

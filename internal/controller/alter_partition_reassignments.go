@@ -30,7 +30,7 @@ func (t *turn) alterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 			if one := (topicpartition.ByName{Topic: topic.Topic, Partition: p.Partition}); !named[one] { // or a request could bring any number of records
 				named[one] = true
 				if err = t.unlessMoving(req, topic.Topic, p.Partition); err == nil {
-					err = t.reassign(topic.Topic, p.Partition, p.Replicas, req.AllowReplicationFactorChange)
+					err = t.reassignOnRequest(topic.Topic, p.Partition, p.Replicas, req.AllowReplicationFactorChange)
 				}
 			}
 			rp.ErrorCode, rp.ErrorMessage = codeOf(err)
@@ -46,6 +46,19 @@ func (t *turn) alterPartitionReassignments(req *kmsg.AlterPartitionAssignmentsRe
 func (t *turn) unlessMoving(req *kmsg.AlterPartitionAssignmentsRequest, topic string, id int32) error {
 	if p := t.image().PartitionByName(topic, id); p != nil && p.Reassigning() && protocol.UnlessMoving(req) {
 		return refuse(kerr.ReassignmentInProgress, "Another reassignment of %s-%d is under way.", topic, id)
+	}
+	return nil
+}
+
+// reassignOnRequest is reassign for a client. One that changes the replication factor has chosen
+// it, and so the topic stops growing by itself.
+func (t *turn) reassignOnRequest(name string, id int32, replicas []int32, anyFactor bool) error {
+	was := t.image().PartitionByName(name, id)
+	if err := t.reassign(name, id, replicas, anyFactor); err != nil {
+		return err
+	}
+	if topic := t.image().TopicByName(name); targetFactor(topic.Partition(id)) != targetFactor(was) {
+		t.endGrowth(topic)
 	}
 	return nil
 }

@@ -25,9 +25,8 @@ func (t *turn) bootstrap(formatted [][]byte) error {
 		}
 		elr = elr || ok && f.Name == protocol.FeatureELR && f.FeatureLevel > 0
 	}
-	if elr { // the ELR depends on it: it must be the same on all brokers
-		value := t.config.String(minISRKey)
-		first = append(first, &records.ConfigRecord{ResourceType: int8(metadata.BrokerConfig), Name: minISRKey, Value: &value})
+	if elr {
+		first = append(first, t.pinnedMinISR()...)
 	}
 	if protocol.MetadataVersion(level) >= protocol.ELRSince {
 		first = append(first, metadata.OttlaVersionRecord(protocol.OttlaVersionLatest))

@@ -26,6 +26,7 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 	}
 	s := t.noteHeartbeat(req)
 	t.memory.noteBroker(req.BrokerID, protocol.MemoryLimitsOf(req))
+	t.adoptMinISR()
 	t.directoriesOffline(req)
 	t.directoriesCordoned(req)
 	t.reviewSymptoms(req.BrokerID)
@@ -117,4 +118,7 @@ func (t *turn) directoriesCordoned(req *kmsg.BrokerHeartbeatRequest) {
 		return
 	}
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: cordoned})
+	if b.Cordoned() {
+		t.growTopics() // it may take replicas again
+	}
 }

@@ -22,7 +22,7 @@ func (t *turn) createTopics(req *kmsg.CreateTopicsRequest) answer {
 	}
 	dry := t.dryIf(req.ValidateOnly)
 	tooMany := t.tooManyPartitions(req)
-	describer := &topicDescriber{config: t.config.WithDynamic(nil, t.image().Config(metadata.ClusterDefaults))}
+	describer := &topicDescriber{config: t.config.WithDynamic(nil, t.image().ClusterSettings())}
 	answered := map[string]bool{}
 	for i := range req.Topics {
 		topic := &req.Topics[i]
@@ -38,6 +38,9 @@ func (t *turn) createTopics(req *kmsg.CreateTopicsRequest) answer {
 		}
 		if err == nil {
 			err = dry.createTopic(topic, &rt, describer)
+		}
+		if err == nil && records.IsClusterTopic(topic.Topic) && len(topic.ReplicaAssignment) == 0 {
+			dry.growInternalTopics() // the broker that chose the factor may not have known all others
 		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err)
 		if exists := err == nil || rt.ErrorCode == kerr.TopicAlreadyExists.Code; exists && protocol.GetsForeignRecords(topic) {
@@ -134,9 +137,12 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 		return err
 	}
 	t.policies().countPartitions(req.Topic, len(partitions))
+	if byDefault := req.ReplicationFactor == -1 && len(req.ReplicaAssignment) == 0; byDefault && t.awaitsBrokers() {
+		t.emit(metadata.GrowingRecord(id, t.now.Add(growthPeriod)))
+	}
 	rt.TopicID = id
 	rt.NumPartitions, rt.ReplicationFactor = int32(len(assignment)), int16(len(assignment[0]))
-	rt.Configs = describer.describe(settings)
+	rt.Configs = describer.describe(settings, t.image().DefaultMinISR(len(assignment[0])))
 	return nil
 }
 
@@ -171,7 +177,7 @@ func (t *turn) assignment(req *kmsg.CreateTopicsRequestTopic) ([][]int32, error)
 		partitions = t.brokerSetting("num.partitions")
 	}
 	if factor == -1 {
-		factor = t.brokerSetting("default.replication.factor")
+		factor, _ = t.defaultFactor()
 	}
 	return t.place(partitions, factor)
 }
@@ -203,15 +209,17 @@ func (t *turn) manualAssignment(req *kmsg.CreateTopicsRequestTopic) ([][]int32, 
 
 // A topicDescriber lists the configurations of new topics for the answer.
 type topicDescriber struct {
-	config *config.Config                         // with the cluster's dynamic part
-	plain  []kmsg.CreateTopicsResponseTopicConfig // of topics without settings of their own; nil until needed
+	config *config.Config // with the cluster's dynamic part
+	// plain has those of topics without settings of their own, by the default of
+	// min.insync.replicas. Each is nil until needed.
+	plain [metadata.SafeMinISR + 1][]kmsg.CreateTopicsResponseTopicConfig
 }
 
-func (d *topicDescriber) describe(settings map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-	if len(settings) == 0 && d.plain != nil {
-		return d.plain
+func (d *topicDescriber) describe(settings map[string]string, minISR int) []kmsg.CreateTopicsResponseTopicConfig {
+	if len(settings) == 0 && d.plain[minISR] != nil {
+		return d.plain[minISR]
 	}
-	entries := d.config.DescribeTopic(settings, config.Describe{})
+	entries := d.config.DescribeTopic(settings, config.Describe{Defaults: map[string]int{minISRKey: minISR}})
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(entries))
 	for _, e := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
@@ -219,7 +227,7 @@ func (d *topicDescriber) describe(settings map[string]string) []kmsg.CreateTopic
 		out = append(out, c)
 	}
 	if len(settings) == 0 {
-		d.plain = out
+		d.plain[minISR] = out
 	}
 	return out
 }

@@ -71,7 +71,7 @@ func (t *turn) noteHeartbeat(req *kmsg.BrokerHeartbeatRequest) *session {
 	if !s.symptoms.BlocksMetadata() {
 		s.blockedSince = t.now
 	}
-	s.symptoms, s.readiness = protocol.SymptomsOf(req), protocol.ReadinessOf(req)
+	s.symptoms, s.readiness, s.fileSettings = protocol.SymptomsOf(req), protocol.ReadinessOf(req), protocol.FileSettingsOf(req)
 	return s
 }
 
@@ -264,7 +264,7 @@ func (t *turn) hasOnlySickDisk(broker int32, stalled time.Duration) bool {
 func (t *turn) sideline(broker int32) bool {
 	for topic := range t.image().Topics() {
 		for _, p := range topic.Partitions() {
-			if len(p.Replicas) > 1 && slices.Contains(p.ISR, broker) && !state.CanSpare(len(p.ISR)-1, t.minISR(topic.Name)) {
+			if len(p.Replicas) > 1 && slices.Contains(p.ISR, broker) && !state.CanSpare(len(p.ISR)-1, t.minISR(topic.Name).of(p.Factor())) {
 				return t.moveLeaderships(broker, inISR(broker))
 			}
 		}
@@ -289,7 +289,7 @@ func (t *turn) moveLeaderships(broker int32, concerned func(*metadata.Partition)
 			if !slices.ContainsFunc(without(others, p.Removing...), func(id int32) bool { return t.readiness(id) != protocol.Unreached }) {
 				continue
 			}
-			if state.CanSpare(len(others), c.minISR) {
+			if state.CanSpare(len(others), c.minISR()) {
 				c.isr = others
 			}
 			c.mode, c.mayLead = electOnline, func(id int32) bool { return slices.Contains(others, id) }

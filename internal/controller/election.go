@@ -37,7 +37,7 @@ type change struct {
 	recovers bool // leader recovery is in force, see report_log_ends.go
 	// awaitsRelease says that a leader commits alone only after it has asked to, see keepsMembers.
 	awaitsRelease bool
-	minISR        int
+	minISRRule    minISRRule
 	mode          election
 	mayLead       func(broker int32) bool
 	readiness     func(broker int32) protocol.Readiness // chooses among equal candidates
@@ -61,7 +61,7 @@ func (t *turn) change(topic *metadata.Topic, id int32) *change {
 	p := topic.Partition(id)
 	c := &change{
 		topicID: topic.ID, id: id, was: p, level: t.version, useELR: t.elr(), recovers: t.recoversLeaders(),
-		minISR: t.minISR(topic.Name), directory: t.directory, readiness: t.readiness,
+		minISRRule: t.minISR(topic.Name), directory: t.directory, readiness: t.readiness,
 		replicas: p.Replicas, isr: p.ISR, adding: p.Adding, removing: p.Removing, elr: p.ELR, lastKnown: p.LastKnownELR,
 		recovery: p.LeaderRecoveryState, uncleanShutdown: nobody, emptied: nobody, recovered: nobody, mode: electOnline,
 		awaitsReports: t.recoversLeaders(), best: nobody, awaitsRelease: t.awaitsRelease(),
@@ -74,6 +74,10 @@ func (t *turn) change(topic *metadata.Topic, id int32) *change {
 	}
 	return c
 }
+
+// minISR returns min.insync.replicas of the partition as it will be. Leaders count its replicas in
+// the same way, see [metadata.Partition.Factor].
+func (c *change) minISR() int { return c.minISRRule.of(len(c.replicas) - len(c.adding)) }
 
 // directory returns the log directory of a new replica, if the broker has only one. Else the broker
 // says later where it is (AssignReplicasToDirs).
@@ -167,7 +171,7 @@ func (c *change) completeReassignment() {
 func (c *change) needs(replicas []int32) bool {
 	complete := within(c.replicas, slices.Concat(c.isr, c.was.ISR, c.elr, c.lastKnown))
 	left := without(complete, replicas...)
-	return len(left) < min(len(complete), c.minISR, len(without(c.replicas, replicas...)))
+	return len(left) < min(len(complete), c.minISR(), len(without(c.replicas, replicas...)))
 }
 
 // keepELR puts replicas that leave the ISR into the ELR, while the high watermark cannot move. They
@@ -203,7 +207,7 @@ func (c *change) keepELR() {
 // all, the last in the ISR is the one that has not come back. The missing release then proves that
 // it has acknowledged nothing alone. With two replicas each failover would need a release.
 func (c *change) keepsMembers() bool {
-	return len(c.isr) < min(c.minISR, len(c.replicas)) || c.awaitsRelease && len(c.isr) == 1 && len(c.replicas) >= 3
+	return len(c.isr) < min(c.minISR(), len(c.replicas)) || c.awaitsRelease && len(c.isr) == 1 && len(c.replicas) >= 3
 }
 
 // elect chooses the leader, and sets it in r if it is a new one.
@@ -396,11 +400,11 @@ const (
 )
 
 // unfence emits that a broker has caught up, and has partitions without a leader elect one. There
-// may also be enough brokers now for all replicas of the coordinators' topics.
+// may also be enough brokers now for the replicas that topics lack.
 func (t *turn) unfence(id int32) {
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: id, BrokerEpoch: t.image().Broker(id).Epoch, Fenced: unfenced})
 	t.elections(departure{remove: nobody, unclean: nobody}, leaderless)
-	t.growInternalTopics()
+	t.growTopics()
 }
 
 // shutDown emits that a broker wants to stop, and moves its leaderships away.

@@ -10,76 +10,74 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// The topics of the coordinators were created when the first client needed them. A cluster that
+// The internal topics were created when the first client needed them. A cluster that
 // began with one node, to try it out, would keep a single copy of all offsets and transactions for
 // ever. So these topics grow with the cluster, up to what the settings ask for. Apache Kafka leaves
 // that to the administrator.
 
-// An internalTopic has the keys that say how many replicas a coordinator's topic is to have, and
-// how many of them in sync; with Kafka's defaults, which are for clusters.
+// An internalTopic has the keys that say how many replicas one of the cluster's own topics is to
+// have, and how many of them in sync.
 type internalTopic struct {
 	name, factorKey string
-	factor          int
 	minISRKey       string // "" if the topic has no min.insync.replicas of its own
-	minISR          int
 }
 
 var internalTopics = []internalTopic{
-	{records.GroupTopic, "offsets.topic.replication.factor", 3, "", 0},
-	{records.TransactionTopic, "transaction.state.log.replication.factor", 3, "transaction.state.log.min.isr", 2},
-	{records.ShareTopic, "share.coordinator.state.topic.replication.factor", 3, "share.coordinator.state.topic.min.isr", 2},
-	{records.SchemasTopic, "transaction.state.log.replication.factor", 3, "transaction.state.log.min.isr", 2},
+	{records.GroupTopic, "offsets.topic.replication.factor", ""},
+	{records.TransactionTopic, "transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
+	{records.ShareTopic, "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"},
+	{records.RemoteTopic, "rlmm.config.remote.log.metadata.topic.replication.factor", "rlmm.config.remote.log.metadata.topic.min.isr"},
+	{records.SchemasTopic, "transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
 }
 
-// growInternalTopics adds replicas to the coordinators' topics, if there are brokers for them now.
-// Once these are in sync, it has min.insync.replicas follow.
+// growInternalTopics adds replicas to the cluster's own topics, if there are brokers for them now.
+// Once a topic has them, its min.insync.replicas follows.
 func (t *turn) growInternalTopics() {
 	for _, want := range internalTopics {
 		topic := t.image().TopicByName(want.name)
 		// Without the built-in registry, _schemas is a user's topic.
-		if topic == nil || want.name == records.SchemasTopic && t.config.String("ottla.schema.registry.listener") == "" {
+		if topic == nil || want.name == records.SchemasTopic && !t.hasRegistry() {
 			continue
 		}
-		factor := want.factor // a lone node's default of 1 is none for a cluster
-		if t.config.IsSet(want.factorKey) {
-			factor = t.config.Int(want.factorKey)
+		factor, chosen := t.fileSetting(want.factorKey)
+		if !chosen {
+			factor = metadata.SafeReplicas
 		}
-		spare := true // each partition has more in sync than are to be needed
-		for id, p := range topic.Partitions() {
-			spare = spare && len(p.ISR) > want.minISR && !p.Reassigning()
-			if !p.Reassigning() && len(p.Replicas) < factor {
-				t.addReplicas(topic, id, p, factor)
-			}
+		t.grow(topic, factor)
+		if want.minISRKey == "" {
+			continue
 		}
-		if spare && want.minISRKey != "" && !t.config.IsSet(want.minISRKey) {
-			t.raiseMinISR(want.name, want.minISR)
+		if _, chosen := t.fileSetting(want.minISRKey); !chosen {
+			t.raiseMinISR(topic)
 		}
 	}
 }
 
-// addReplicas begins to give a partition as many replicas as it is to have, or as there are
-// brokers.
-func (t *turn) addReplicas(topic *metadata.Topic, id int32, p *metadata.Partition, factor int) {
-	replicas := t.placer().extend(p.Replicas, factor, int(id))
-	if len(replicas) == len(p.Replicas) {
-		return
+// hasRegistry reports whether a broker, or this node, serves the built-in schema registry.
+func (t *turn) hasRegistry() bool {
+	for _, s := range t.sessions.of {
+		if s.fileSettings.HasRegistry {
+			return true
+		}
 	}
-	c := t.change(topic, id)
-	if t.beginReassignment(c, p, replicas, true) != nil {
-		return // it stays as it is
-	}
-	if r := c.record(); r != nil {
-		t.emit(r)
-	}
+	return t.config.String("ottla.schema.registry.listener") != ""
 }
 
-// raiseMinISR sets a topic's min.insync.replicas, if it has a lower value of its own.
-func (t *turn) raiseMinISR(topic string, least int) {
-	if _, own := t.image().Config(metadata.TopicResource(topic))[minISRKey]; !own || t.minISR(topic) >= least {
+// raiseMinISR raises a topic's own min.insync.replicas to what suits its replication factor, unless
+// that would stop the writes to a partition.
+func (t *turn) raiseMinISR(topic *metadata.Topic) {
+	factor := topic.Factor()
+	least := metadata.MinISROf(factor)
+	if _, own := t.image().Config(metadata.TopicResource(topic.Name))[minISRKey]; !own || t.minISR(topic.Name).of(factor) >= least {
 		return
+	}
+	for _, p := range topic.Partitions() {
+		if len(p.ISR) < least {
+			return
+		}
 	}
 	value := strconv.Itoa(least)
-	t.emit(&records.ConfigRecord{ResourceType: int8(kmsg.ConfigResourceTypeTopic), ResourceName: topic, Name: minISRKey, Value: &value})
+	t.emit(&records.ConfigRecord{ResourceType: int8(kmsg.ConfigResourceTypeTopic), ResourceName: topic.Name, Name: minISRKey, Value: &value})
 }
 
 // extend returns the replicas of a partition and as many active brokers as are missing to factor,

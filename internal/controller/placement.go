@@ -192,7 +192,7 @@ func (t *turn) newPartition(topicID uuid.UUID, id int32, replicas []int32) (*rec
 // topic's settings have been emitted.
 func (t *turn) admitAbsent(topic string, partitions []*records.PartitionRecord) {
 	for _, r := range partitions {
-		if len(r.ISR) < len(r.Replicas) && t.elr() && len(r.ISR) < t.minISR(topic) {
+		if len(r.ISR) < len(r.Replicas) && t.elr() && len(r.ISR) < t.minISR(topic).of(len(r.Replicas)) {
 			r.EligibleLeaderReplicas = without(r.Replicas, r.ISR...)
 		}
 	}

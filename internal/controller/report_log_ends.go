@@ -145,7 +145,7 @@ func (t *turn) useReports(c *change) {
 // in service is about to come.
 func (t *turn) ballot(c *change, r *recovery) (b ballot, due bool) {
 	b = ballot{
-		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR,
+		replicas: c.replicas, members: slices.Concat(c.isr, c.elr, c.lastKnown), minISR: c.minISR(),
 		timeout: t.config.Duration("ottla.leader.recovery.timeout.ms"), reversing: c.was.Mirrored.MayEmptySomeReplicas(),
 	}
 	for _, broker := range c.replicas {

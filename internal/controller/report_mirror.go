@@ -187,11 +187,12 @@ func (t *turn) createMirroredTopic(m *metadata.Mirror, s reportedTopic) error {
 		return refuse(kerr.InvalidTopicException, "it is internal, and cannot be mirrored.")
 	}
 	req := kmsg.CreateTopicsRequestTopic{Topic: s.Topic, NumPartitions: int32(len(s.Partitions)), ReplicationFactor: -1}
-	switch {
+	byDefault, chosen := t.defaultFactor()
+	switch asSource := min(int(s.replicationFactor), t.image().UsableBrokers()); {
 	case m.ReplicationFactor > 0:
 		req.ReplicationFactor = m.ReplicationFactor
-	case s.replicationFactor > 0 && !t.config.IsSet("default.replication.factor"):
-		req.ReplicationFactor = int16(max(1, min(int(s.replicationFactor), t.placer().brokers)))
+	case !chosen && asSource > byDefault:
+		req.ReplicationFactor = int16(asSource)
 	}
 	for _, c := range s.Set {
 		req.Configs = append(req.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})

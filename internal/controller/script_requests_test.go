@@ -51,6 +51,13 @@ func (s *script) build(d *datadriven.TestData, a args) kmsg.Request {
 		req.WantFence, req.WantShutdown = a.has("fence"), a.has("shutdown")
 		protocol.SetSymptoms(req, symptomsOf(a, req.BrokerID))
 		protocol.SetReadiness(req, readinessOf(a))
+		file := protocol.FileSettings{HasRegistry: a.has("registry")}
+		for _, key := range config.ReplicationKeys() {
+			if n := a.int(key, 0); n > 0 {
+				file.Values = append(file.Values, protocol.FileSetting{Key: key, Value: int32(n)})
+			}
+		}
+		protocol.SetFileSettings(req, file)
 		if n := a.int("offline", 0); n > 0 {
 			req.OfflineLogDirs = [][16]byte{dir(req.BrokerID, byte(n))}
 		}

@@ -20,10 +20,11 @@ type session struct {
 	// shutdownOffset is 0 while the broker does not want to stop. Then it is the offset that all
 	// brokers must have applied before this one may stop: it names the new leaders.
 	shutdownOffset int64
-	symptoms       protocol.Symptoms  // of its last heartbeat
-	readiness      protocol.Readiness // likewise
-	excusedUntil   time.Time          // see catchUpTime
-	blockedSince   time.Time          // if its symptoms say that it cannot follow the metadata
+	symptoms       protocol.Symptoms     // of its last heartbeat
+	readiness      protocol.Readiness    // likewise
+	fileSettings   protocol.FileSettings // likewise
+	excusedUntil   time.Time             // see catchUpTime
+	blockedSince   time.Time             // if its symptoms say that it cannot follow the metadata
 	// See [turn.replaceIfStranded]. Both are usually zero.
 	strandedSince, fencedUntil time.Time
 }

@@ -26,7 +26,7 @@ func TestSettingsAreReadAsBrokersDo(t *testing.T) {
 	brokers := s.world.config.WithDynamic(nil, s.img.Config(metadata.ClusterDefaults))
 	for _, name := range []string{"spaced", "invalid", "unset"} {
 		topic := brokers.Topic(s.img.Config(metadata.TopicResource(name)))
-		if got, want := turn.minISR(name), topic.Int(minISRKey); got != want {
+		if got, want := turn.minISR(name).of(1), topic.Int(minISRKey); got != want {
 			t.Errorf("%s: %s is %d, and %d on brokers", name, minISRKey, got, want)
 		}
 		if got, want := turn.unclean(name), topic.Bool(uncleanKey); got != want {

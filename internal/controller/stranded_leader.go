@@ -65,7 +65,7 @@ func (t *turn) strandedPartitions(leader int32) (changes []*change) {
 				shutOut = healthy
 			}
 			others := within(without(c.running(), p.ISR...), shutOut)
-			if len(p.ISR) < c.minISR && len(others) >= c.minISR {
+			if len(p.ISR) < c.minISR() && len(others) >= c.minISR() {
 				c.mode, c.mayLead = electOnline, func(id int32) bool { return slices.Contains(others, id) }
 				changes = append(changes, c)
 			}

@@ -46,7 +46,7 @@ func (p *policyCheck) checkNewTopic(topic string, settings map[string]string, pa
 	}
 	found := slices.Concat(rules.CheckCount(policy.Replicas, replicas), rules.CheckCount(policy.Partitions, partitions), p.exceededTotals(rules, partitions))
 	for _, defaults := range p.allDefaults() {
-		found = append(found, rules.CheckSettings(policy.Settings{Own: settings, Defaults: defaults})...)
+		found = append(found, rules.CheckSettings(p.settings(settings, defaults, replicas))...)
 	}
 	return refuseViolations(topic, found)
 }
@@ -60,8 +60,21 @@ func (p *policyCheck) checkNewPartitions(topic *metadata.Topic, more, replicas i
 // checkReassignment judges the number of replicas that a reassignment leaves. One that replaces
 // another may return to the number from before that, as a cancellation does.
 func (p *policyCheck) checkReassignment(topic string, partition *metadata.Partition, replicas int) error {
-	original := len(partition.Replicas) - len(partition.Adding)
-	return refuseViolations(topic, p.rulesFor(topic).CheckCount(policy.Replicas, replicas, original, targetFactor(partition)))
+	rules := p.rulesFor(topic)
+	if len(rules) == 0 {
+		return nil
+	}
+	found := rules.CheckCount(policy.Replicas, replicas, partition.Factor(), targetFactor(partition))
+	own := p.turn.image().Config(metadata.TopicResource(topic))
+	for _, defaults := range p.allDefaults() { // min.insync.replicas may follow the replicas
+		found = append(found, rules.CheckSettings(p.settings(own, defaults, replicas), p.settings(own, defaults, partition.Factor()))...)
+	}
+	return refuseViolations(topic, found)
+}
+
+// settings returns the configuration of a topic with a replication factor.
+func (p *policyCheck) settings(own map[string]string, defaults *config.Topic, factor int) policy.Settings {
+	return policy.Settings{Own: own, Defaults: defaults, DefaultMinISR: p.turn.image().DefaultMinISR(factor)}
 }
 
 // targetFactor returns how many replicas a partition has once its reassignment, if any, is over.
@@ -117,9 +130,9 @@ func (p *policyCheck) checkTopicSettings(topic string, next map[string]string) e
 		return nil
 	}
 	var found []policy.Violation
-	old := p.turn.image().Config(metadata.TopicResource(topic))
+	old, factor := p.turn.image().Config(metadata.TopicResource(topic)), p.turn.image().TopicByName(topic).Factor()
 	for _, defaults := range p.allDefaults() {
-		found = append(found, rules.CheckSettings(policy.Settings{Own: next, Defaults: defaults}, policy.Settings{Own: old, Defaults: defaults})...)
+		found = append(found, rules.CheckSettings(p.settings(next, defaults, factor), p.settings(old, defaults, factor))...)
 	}
 	return refuseViolations(topic, found)
 }
@@ -128,10 +141,10 @@ func (p *policyCheck) checkTopicSettings(topic string, next map[string]string) e
 // from them. Any topic may get a replica on any broker.
 func (p *policyCheck) checkDefaults(r metadata.Resource, next map[string]string) error {
 	img := p.turn.image()
-	if len(p.rules) == 0 || maps.Equal(inheritable(img.Config(r)), inheritable(next)) {
+	if len(p.rules) == 0 || maps.Equal(inheritable(p.turn.settingsOf(r)), inheritable(next)) {
 		return nil
 	}
-	cluster := img.Config(metadata.ClusterDefaults)
+	cluster := img.ClusterSettings()
 	if r != metadata.ClusterDefaults {
 		return p.checkInheritance(p.topicDefaults(img.Config(r), cluster), p.topicDefaults(next, cluster))
 	}
@@ -146,8 +159,8 @@ func (p *policyCheck) checkDefaults(r metadata.Resource, next map[string]string)
 func (p *policyCheck) checkInheritance(old, next *config.Topic) error {
 	img := p.turn.image()
 	for topic := range img.Topics() {
-		own := img.Config(metadata.TopicResource(topic.Name))
-		found := p.rulesFor(topic.Name).CheckSettings(policy.Settings{Own: own, Defaults: next}, policy.Settings{Own: own, Defaults: old})
+		own, factor := img.Config(metadata.TopicResource(topic.Name)), topic.Factor()
+		found := p.rulesFor(topic.Name).CheckSettings(p.settings(own, next, factor), p.settings(own, old, factor))
 		if len(found) > 0 {
 			return refuseViolations(topic.Name, found)
 		}
@@ -159,7 +172,7 @@ func (p *policyCheck) checkInheritance(old, next *config.Topic) error {
 func (p *policyCheck) allDefaults() []*config.Topic {
 	if p.defaults == nil {
 		for _, broker := range p.brokerOverrides() {
-			p.defaults = append(p.defaults, p.topicDefaults(broker, p.turn.image().Config(metadata.ClusterDefaults)))
+			p.defaults = append(p.defaults, p.topicDefaults(broker, p.turn.image().ClusterSettings()))
 		}
 	}
 	return p.defaults

@@ -136,15 +136,23 @@ func (t *turn) active(id int32) bool {
 // resource that has a valid one, or else that of this node's file. The metadata has values as they
 // were written, and the controller must read them as the brokers do.
 func (t *turn) setting(key string, from ...metadata.Resource) string {
+	if value, ok := t.dynamicSetting(key, from...); ok {
+		return value
+	}
+	return t.config.String(key)
+}
+
+// dynamicSetting is setting without this node's file. ok is false if no resource has a value.
+func (t *turn) dynamicSetting(key string, from ...metadata.Resource) (value string, ok bool) {
 	k, _ := config.Lookup(key)
 	for _, r := range from {
 		if text, ok := t.image().Config(r)[key]; ok {
 			if v, err := k.Canonical(text); err == nil {
-				return v
+				return v, true
 			}
 		}
 	}
-	return t.config.String(key)
+	return "", false
 }
 
 // topicSetting is setting for a key that topics and brokers have under the same name.
@@ -156,12 +164,6 @@ func (t *turn) topicSetting(topic, key string) string {
 // node's file.
 func (t *turn) brokerSetting(key string) int {
 	n, _ := strconv.Atoi(t.setting(key, metadata.ClusterDefaults)) // it has passed validation
-	return n
-}
-
-// minISR returns a topic's min.insync.replicas.
-func (t *turn) minISR(topic string) int {
-	n, _ := strconv.Atoi(t.topicSetting(topic, minISRKey)) // it has passed validation
 	return n
 }
 

@@ -54,8 +54,11 @@ func (t *turn) setFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate) {
 		return
 	}
 	if u.Feature == protocol.FeatureOttla {
+		t.adoptMinISR() // a value that was chosen at the old level stays
 		t.emit(metadata.OttlaVersionRecord(protocol.OttlaVersion(u.MaxVersionLevel)))
 		t.dropObsoleteControllers()
+		t.adoptMinISR()
+		t.growTopics()
 		return
 	}
 	turnsELRoff := u.Feature == protocol.FeatureELR && u.MaxVersionLevel == 0
@@ -91,19 +94,6 @@ func (t *turn) clearELR() {
 		t.emit(r)
 	}
 	t.emit(&records.ClearElrRecord{})
-}
-
-// pinMinISR sets min.insync.replicas for the cluster, and removes it from single brokers.
-func (t *turn) pinMinISR() {
-	if _, ok := t.image().ConfigValue(minISRKey, metadata.ClusterDefaults); !ok {
-		value := t.config.String(minISRKey)
-		t.emit(&records.ConfigRecord{ResourceType: int8(metadata.BrokerConfig), Name: minISRKey, Value: &value})
-	}
-	for b := range t.image().Brokers() {
-		if _, ok := t.image().ConfigValue(minISRKey, metadata.BrokerResource(b.ID)); ok {
-			t.emit(&records.ConfigRecord{ResourceType: int8(metadata.BrokerConfig), ResourceName: metadata.BrokerResource(b.ID).Name, Name: minISRKey})
-		}
-	}
 }
 
 func (t *turn) checkFeatureUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) error {

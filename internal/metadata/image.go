@@ -11,6 +11,7 @@
 package metadata
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -42,13 +43,15 @@ type Image struct {
 	// The finalized level of ottla.version, and the one in force: ottlaInForce ≤ ottlaVersion.
 	ottlaVersion, ottlaInForce protocol.OttlaVersion
 	hasApacheBroker            bool
+	minISRChosen               bool // see MinISRChosenRecord
 
 	features    persistent.SortedMap[string, int16]
 	brokers     persistent.SortedMap[int32, *Broker]
 	controllers persistent.SortedMap[int32, *Controller]
 	topics      persistent.Map[uuid.UUID, *Topic]
-	names       persistent.SortedMap[string, *Topic] // the same topics
-	partitions  int                                  // of all topics
+	names       persistent.SortedMap[string, *Topic]   // the same topics
+	partitions  int                                    // of all topics
+	growing     persistent.SortedMap[uuid.UUID, int64] // see GrowingRecord; only of topics that exist
 	configs     persistent.SortedMap[Resource, map[string]string]
 	quotas      persistent.SortedMap[string, *ClientQuota] // by QuotaEntity.key
 	acls        persistent.Map[uuid.UUID, *records.AccessControlEntryRecord]
@@ -80,6 +83,7 @@ var Empty = &Image{
 	controllers:    persistent.NewSortedMap[int32, *Controller](nil),
 	topics:         persistent.NewMap[uuid.UUID, *Topic](hashID, nil),
 	names:          persistent.NewSortedMap[string, *Topic](nil),
+	growing:        persistent.NewSortedMapFunc[uuid.UUID, int64](compareIDs, nil),
 	configs:        persistent.NewSortedMapFunc[Resource, map[string]string](compareResources, nil),
 	quotas:         persistent.NewSortedMap[string, *ClientQuota](nil),
 	acls:           persistent.NewMap[uuid.UUID, *records.AccessControlEntryRecord](hashID, nil),
@@ -331,6 +335,8 @@ func compareScramUsers(a, b ScramUser) int {
 }
 
 // hashID hashes an id by its own bits, because the controller makes ids at random.
+func compareIDs(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }
+
 func hashID(u uuid.UUID) uint32 { return binary.BigEndian.Uint32(u[12:]) }
 
 // AsDelta returns the delta that leads from [Empty] to img.

@@ -25,7 +25,8 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 }
 
 // replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
-// hold, a lineage, the groups of a token, an ended session, the arrival of foreign records, or an owner.
+// hold, a lineage, the groups of a token, an ended session, the arrival of foreign records, an
+// owner, or a record of replication.go.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
@@ -55,6 +56,13 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	}
 	if key, ok := strings.CutPrefix(r.Name, ownerPrefix); ok && resource == levelResource {
 		d.replayOwner(key, r.Value)
+		return nil
+	}
+	if id, ok := strings.CutPrefix(r.Name, growingPrefix); ok && resource == levelResource {
+		return d.setGrowing(id, r.Value)
+	}
+	if r.Name == minISRChosenKey && resource == levelResource {
+		d.next.minISRChosen, d.others = r.Value != nil, true
 		return nil
 	}
 	if resource != levelResource || r.Name != protocol.FeatureOttla {

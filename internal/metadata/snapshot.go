@@ -32,6 +32,7 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 			}
 		}
 	}
+	img.snapshotReplication(emit)
 	for m := range img.Mirrors() {
 		emit(MirrorRecord(m.Name, m))
 	}

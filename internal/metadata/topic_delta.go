@@ -65,6 +65,7 @@ func (d *Delta) deleteTopic(id uuid.UUID) error {
 	}
 	c.deleted, c.partitions = true, nil
 	d.deleteConfig(TopicResource(c.name()))
+	d.next.growing = d.next.growing.Delete(id)
 	d.disown(Object{topicClass, c.name()})
 	d.deleteTopicHolds(id)
 	d.noteLostBatches(c.name(), allPartitions)

@@ -85,14 +85,14 @@ func (n *Node) applyDelta(delta *metadata.Delta, img *metadata.Image) error {
 // applyConfigs lays the dynamic settings over the static configuration, if one of this node or of
 // all brokers has changed. It tells the parts that keep a value of it.
 func (n *Node) applyConfigs(delta *metadata.Delta, img *metadata.Image) {
-	own, changed := metadata.BrokerResource(n.view.NodeID), false
+	own, changed := metadata.BrokerResource(n.view.NodeID), delta.ChangesMinISR()
 	for change := range delta.Configs() {
 		changed = changed || change.Key == own || change.Key == metadata.ClusterDefaults
 	}
 	if !changed {
 		return
 	}
-	c := n.view.Static.WithDynamic(img.Config(own), img.Config(metadata.ClusterDefaults))
+	c := n.view.Static.WithDynamic(img.Config(own), img.ClusterSettings())
 	n.view.SetConfig(c)
 	n.listeners.Configure(c)
 	n.certs.Configure()

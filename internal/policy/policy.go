@@ -138,6 +138,8 @@ func (rules Rules) CheckCount(property string, count int, before ...int) (violat
 type Settings struct {
 	Own      map[string]string // as they were written
 	Defaults *config.Topic     // of a topic without settings of its own
+	// DefaultMinISR is min.insync.replicas if neither sets it, see [metadata.Image.DefaultMinISR].
+	DefaultMinISR int
 }
 
 // CheckSettings is like [Rules.CheckCount] for the values in force of a topic's settings.
@@ -178,6 +180,9 @@ func (s Settings) lookup(key string) (value string, own bool) {
 		if value, err := config.Find(kmsg.ConfigResourceTypeTopic, key).Canonical(text); err == nil {
 			return value, true
 		}
+	}
+	if key == config.MinISRKey {
+		return strconv.Itoa(s.Defaults.IntOr(key, s.DefaultMinISR)), false
 	}
 	return s.Defaults.String(key), false
 }

@@ -23,7 +23,8 @@ func (rules Rules) Violations(img *metadata.Image, defaults *config.Topic, wante
 			if records.IsClusterTopic(topic.Name) || !wanted(topic.Name) {
 				continue
 			}
-			for _, v := range rules.For(topic.Name).checkExisting(topic, Settings{img.Config(metadata.TopicResource(topic.Name)), defaults}) {
+			settings := Settings{img.Config(metadata.TopicResource(topic.Name)), defaults, img.DefaultMinISR(topic.Factor())}
+			for _, v := range rules.For(topic.Name).checkExisting(topic, settings) {
 				if !yield(topic.Name, v) {
 					return
 				}

@@ -110,7 +110,7 @@ func (p *Partition) hideLocked(target *metadata.Partition, err error) {
 // showLocked lets the hot paths see the state.
 func (p *Partition) showLocked() {
 	r := p.mu.state.Registration()
-	minISR := p.config.Load().MinInSyncReplicas
+	minISR := p.config.Load().minISR(p.mu.target)
 	v := &view{
 		log: p.mu.log, role: p.mu.state.Role(), leader: r.Leader, leaderEpoch: r.LeaderEpoch, partitionEpoch: r.PartitionEpoch,
 		since: p.mu.since, epochStart: p.mu.state.EpochStart(), isr: len(r.ISR), replicas: len(r.Replicas), minISR: minISR,

@@ -130,7 +130,7 @@ func (c *checker) check() {
 		r, config := s.Registration(), p.config.Load()
 		now = snapshot{
 			role: s.Role(), leaderEpoch: r.LeaderEpoch, partitionEpoch: r.PartitionEpoch, hw: s.HighWatermark(), durable: s.DurableOffset(),
-			logEnd: p.mu.log.End().Offset, minISR: config.MinInSyncReplicas, disks: p.set.disks(config),
+			logEnd: p.mu.log.End().Offset, minISR: config.minISR(p.mu.target), disks: p.set.disks(config),
 		}
 		now.mayTruncate = len(p.following) > 0 // after the log end, which a truncation lowers with the slot held
 		broken = cmp.Or(c.checkRole(&now), c.checkView(&now), c.checkOffsets(&now), c.checkCommit(&now), c.checkWaiters(&now))

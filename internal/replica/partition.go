@@ -406,7 +406,7 @@ func (p *Partition) envAt(now time.Time) state.Env {
 	c, started := p.config.Load(), p.set.started
 	return state.Env{
 		Now: (started.UnixNano() + int64(now.Sub(started))) / int64(time.Millisecond), LagMax: p.set.lagMax.Load(),
-		MinISR: c.MinInSyncReplicas, Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
+		MinISR: c.minISR(p.mu.target), Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
 		AwaitsLineage: p.awaitsLineageLocked(),
 	}
 }

@@ -28,6 +28,8 @@ import (
 type Config struct {
 	Log               storage.LogConfig
 	MinInSyncReplicas int
+	// MinISRByFactor raises MinInSyncReplicas to what suits each partition, see [metadata.MinISROf].
+	MinISRByFactor bool
 	// DurableAcks is ottla.acks.durable, see [state.DiskWait].
 	DurableAcks bool
 	// Produce says what is taken from producers; its Now and NoZstd are for each request to set, in
@@ -38,6 +40,14 @@ type Config struct {
 	// LeaderThrottled and FollowerThrottled report whether what a broker's replica of a partition
 	// fetches is throttled, at its leader and there; nil: it is not. See Options.LeaderRate.
 	LeaderThrottled, FollowerThrottled func(partition, broker int32) bool
+}
+
+// minISR returns min.insync.replicas of a partition.
+func (c *Config) minISR(p *metadata.Partition) int {
+	if c.MinISRByFactor {
+		return max(c.MinInSyncReplicas, metadata.MinISROf(p.Factor()))
+	}
+	return c.MinInSyncReplicas
 }
 
 // syncsEachBatch reports whether flush.messages is 1. An Apache broker then syncs each batch before
@@ -405,6 +415,9 @@ func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first boo
 
 // reconfigured returns the topics whose settings a delta may change.
 func (s *Set) reconfigured(d *metadata.Delta) (topics []string) {
+	if d.ChangesMinISR() {
+		return s.topics()
+	}
 	for c := range d.Configs() {
 		switch {
 		case c.Key.Type == metadata.TopicConfig:
@@ -437,11 +450,12 @@ func (s *Set) configureTopic(topic string, img *metadata.Image) (lower []func())
 	for _, p := range partitions {
 		switch {
 		case p == nil:
-		case c.MinInSyncReplicas >= p.Config().MinInSyncReplicas:
+		case c.MinInSyncReplicas >= p.Config().MinInSyncReplicas && (c.MinISRByFactor || !p.Config().MinISRByFactor):
 			p.configure(&c)
 		default:
 			interim := c
-			interim.MinInSyncReplicas = p.Config().MinInSyncReplicas
+			interim.MinInSyncReplicas = max(c.MinInSyncReplicas, p.Config().MinInSyncReplicas)
+			interim.MinISRByFactor = c.MinISRByFactor || p.Config().MinISRByFactor
 			p.configure(&interim)
 			lower = append(lower, func() { p.configure(&c) })
 		}

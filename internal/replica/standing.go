@@ -56,7 +56,7 @@ func (p *Partition) standing(s *Standing) bool {
 	if !p.IsLeader() {
 		return false
 	}
-	s.Partition, s.MinISR, s.Followers = p, p.config.Load().MinInSyncReplicas, s.Followers[:0]
+	s.Partition, s.MinISR, s.Followers = p, p.view.Load().minISR, s.Followers[:0]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.state.Role() != state.Leader {

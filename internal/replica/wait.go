@@ -115,7 +115,7 @@ func (w *Waiter) Cancel() {
 // enoughReplicasLocked returns an error if too few replicas are in sync. An append with acks=all
 // checks that at the end. Source: Kafka's Partition.checkEnoughReplicasReachOffset.
 func (p *Partition) enoughReplicasLocked() error {
-	minISR := p.config.Load().MinInSyncReplicas
+	minISR := p.config.Load().minISR(p.mu.target)
 	if !p.mu.state.UnderMinISR(minISR) {
 		return nil
 	}

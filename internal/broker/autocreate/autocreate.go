@@ -40,6 +40,7 @@ const createTopicsVersion = 7
 // too, or after creationWait. So a client that creates a topic and then asks the same broker for it
 // finds it. Apache does not wait, and its clients have to try again.
 func (a *Creator) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+	a.awaitBrokers(ctx, req)
 	resp := a.forward(ctx, req).(*kmsg.CreateTopicsResponse)
 	if req.ValidateOnly {
 		return resp
@@ -131,33 +132,33 @@ func (a *Creator) NewTopic(name string) kmsg.CreateTopicsRequestTopic {
 	var settings [][2]string
 	switch name {
 	case records.GroupTopic:
-		t.NumPartitions, t.ReplicationFactor = int32(c.Int("offsets.topic.num.partitions")), int16(c.Int("offsets.topic.replication.factor"))
+		t.NumPartitions, t.ReplicationFactor = int32(c.Int("offsets.topic.num.partitions")), a.internalFactor("offsets.topic.replication.factor")
 		settings = [][2]string{{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"segment.bytes", c.String("offsets.topic.segment.bytes")}}
 	case records.TransactionTopic:
 		t.NumPartitions = int32(c.Int("transaction.state.log.num.partitions"))
-		t.ReplicationFactor = int16(c.Int("transaction.state.log.replication.factor"))
+		t.ReplicationFactor = a.internalFactor("transaction.state.log.replication.factor")
 		settings = [][2]string{
 			{"cleanup.policy", "compact"}, {"compression.type", "uncompressed"}, {"unclean.leader.election.enable", "false"},
-			{"min.insync.replicas", c.String("transaction.state.log.min.isr")}, {"segment.bytes", c.String("transaction.state.log.segment.bytes")},
+			{"min.insync.replicas", a.internalMinISR("transaction.state.log.min.isr", t.ReplicationFactor)}, {"segment.bytes", c.String("transaction.state.log.segment.bytes")},
 		}
 	case records.ShareTopic:
 		t.NumPartitions = int32(c.Int("share.coordinator.state.topic.num.partitions"))
-		t.ReplicationFactor = int16(c.Int("share.coordinator.state.topic.replication.factor"))
+		t.ReplicationFactor = a.internalFactor("share.coordinator.state.topic.replication.factor")
 		settings = [][2]string{
 			{"cleanup.policy", "delete"}, {"compression.type", "producer"}, {"retention.ms", "-1"},
-			{"min.insync.replicas", c.String("share.coordinator.state.topic.min.isr")}, {"segment.bytes", c.String("share.coordinator.state.topic.segment.bytes")},
+			{"min.insync.replicas", a.internalMinISR("share.coordinator.state.topic.min.isr", t.ReplicationFactor)}, {"segment.bytes", c.String("share.coordinator.state.topic.segment.bytes")},
 		}
 	case records.RemoteTopic:
 		t.NumPartitions = int32(c.Int("rlmm.config.remote.log.metadata.topic.num.partitions"))
-		t.ReplicationFactor = int16(c.Int("rlmm.config.remote.log.metadata.topic.replication.factor"))
+		t.ReplicationFactor = a.internalFactor("rlmm.config.remote.log.metadata.topic.replication.factor")
 		settings = [][2]string{
 			{"cleanup.policy", "delete"}, {"retention.ms", c.String("rlmm.config.remote.log.metadata.topic.retention.ms")},
-			{"min.insync.replicas", c.String("rlmm.config.remote.log.metadata.topic.min.isr")}, {"unclean.leader.election.enable", "false"},
+			{"min.insync.replicas", a.internalMinISR("rlmm.config.remote.log.metadata.topic.min.isr", t.ReplicationFactor)}, {"unclean.leader.election.enable", "false"},
 		}
 	case records.SchemasTopic:
-		t.NumPartitions, t.ReplicationFactor = 1, int16(c.Int("transaction.state.log.replication.factor"))
+		t.NumPartitions, t.ReplicationFactor = 1, a.internalFactor("transaction.state.log.replication.factor")
 		settings = [][2]string{
-			{"cleanup.policy", "compact"}, {"unclean.leader.election.enable", "false"}, {"min.insync.replicas", c.String("transaction.state.log.min.isr")},
+			{"cleanup.policy", "compact"}, {"unclean.leader.election.enable", "false"}, {"min.insync.replicas", a.internalMinISR("transaction.state.log.min.isr", t.ReplicationFactor)},
 			{"max.message.bytes", "8388608"}, // a restore produces the registry's largest records
 		}
 	default: // the controller has defaults, too, for what this broker was not told

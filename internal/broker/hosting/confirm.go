@@ -30,7 +30,8 @@ var errTooFewInSync = errors.New("too few replicas are in sync")
 
 // minISR returns how many replicas of a partition a write needs.
 func (c Cluster) minISR(img *metadata.Image, topic string, p *metadata.Partition) int {
-	return min(len(p.Replicas), c.View.Config().Topic(img.Config(metadata.TopicResource(topic))).Int("min.insync.replicas"))
+	settings := c.View.Config().Topic(img.Config(metadata.TopicResource(topic)))
+	return min(len(p.Replicas), settings.IntOr("min.insync.replicas", img.DefaultMinISR(p.Factor())))
 }
 
 // confirmEpoch returns nil if no leader of a later epoch than img has for a partition has

@@ -335,6 +335,7 @@ func (l *Lifecycle) heartbeat(ctx context.Context) (next time.Duration, err erro
 		}
 	}
 	protocol.SetMemoryLimits(req, l.view.StaticLimits)
+	protocol.SetFileSettings(req, fileSettings(l.view.Static))
 	protocol.SetSymptoms(req, l.monitor.Symptoms())
 	protocol.SetReadiness(req, l.readiness())
 	answer, err := l.contact.Call(ctx, req)

@@ -19,7 +19,8 @@ import (
 func Replica(c *config.Config, topic string, img *metadata.Image) replica.Config {
 	t := c.Topic(img.Config(metadata.TopicResource(topic)))
 	return replica.Config{
-		Log: logConfig(topic, c, t), MinInSyncReplicas: t.Int("min.insync.replicas"), DurableAcks: c.Bool("ottla.acks.durable"), Produce: produceRules(c, t),
+		Log: logConfig(topic, c, t), DurableAcks: c.Bool("ottla.acks.durable"), Produce: produceRules(c, t),
+		MinInSyncReplicas: t.Int(config.MinISRKey), MinISRByFactor: img.HasDefaultMinISR() && !t.IsSet(config.MinISRKey),
 		LeaderThrottled: t.Replicas("leader.replication.throttled.replicas"), FollowerThrottled: t.Replicas("follower.replication.throttled.replicas"),
 		Schemas: schema.Validation{
 			Key:   schemaRule(t.Bool("confluent.key.schema.validation"), t.Bool("ottla.key.schema.content.validation"), t.String("confluent.key.subject.name.strategy")),

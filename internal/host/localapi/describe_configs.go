@@ -2,6 +2,7 @@ package localapi
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,9 +49,11 @@ func (h *Handlers) describeConfig(ctx context.Context, r *kmsg.DescribeConfigsRe
 		if metadata.CheckTopicName(resource.Name) != nil {
 			return nil, kerr.InvalidTopicException
 		}
-		if img.TopicByName(resource.Name) == nil {
+		topic := img.TopicByName(resource.Name)
+		if topic == nil {
 			return nil, kerr.UnknownTopicOrPartition
 		}
+		d.Defaults = map[string]int{config.MinISRKey: img.DefaultMinISR(topic.Factor())}
 		return h.view.Config().DescribeTopic(img.Config(resource), d), nil
 	case metadata.BrokerConfig:
 		if !h.authorizer.AllowsCluster(ctx, auth.DescribeConfigs) {
@@ -82,11 +85,17 @@ func (h *Handlers) describeConfig(ctx context.Context, r *kmsg.DescribeConfigsRe
 // describeBrokerConfig describes this broker, or the defaults of all brokers if name is empty. Each
 // broker answers only for itself, because only it knows its file.
 func (h *Handlers) describeBrokerConfig(name string, d config.Describe) ([]config.Entry, error) {
+	c, img := h.view.Config(), h.view.Image()
 	if name == "" {
-		return h.view.Config().DescribeClusterDefault(d), nil
+		isUnset := img.HasMinISRPlaceholder() && img.CanUnsetMinISR()
+		return slices.DeleteFunc(c.DescribeClusterDefault(d), func(e config.Entry) bool { return isUnset && e.Name == config.MinISRKey }), nil
 	}
 	if err := h.checkBrokerName("Broker", name); err != nil {
 		return nil, err
 	}
-	return h.view.Config().DescribeBroker(d), nil
+	d.Defaults = map[string]int{
+		config.DefaultFactorKey: img.DefaultReplicas(),
+		config.MinISRKey:        img.DefaultMinISR(c.IntOr(config.DefaultFactorKey, img.DefaultReplicas())),
+	}
+	return c.DescribeBroker(d), nil
 }

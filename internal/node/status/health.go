@@ -308,14 +308,15 @@ func (r *Reporter) illPartitions(img *metadata.Image) []health.Partition {
 
 func findIllPartitions(img *metadata.Image, c *config.Config) (list []health.Partition) {
 	for t := range img.Topics() {
-		minISR := 0
+		var settings *config.Topic
 		for id, p := range t.Partitions() {
 			if p.Leader != metadata.NoLeader && len(p.ISR) == len(p.Replicas) {
 				continue
 			}
-			if minISR == 0 {
-				minISR = c.Topic(img.Config(metadata.TopicResource(t.Name))).Int("min.insync.replicas")
+			if settings == nil {
+				settings = c.Topic(img.Config(metadata.TopicResource(t.Name)))
 			}
+			minISR := settings.IntOr(config.MinISRKey, img.DefaultMinISR(p.Factor()))
 			list = append(list, health.Partition{Topic: t.Name, ID: id, Led: p.Leader != metadata.NoLeader,
 				Replicas: len(p.Replicas), ISR: len(p.ISR), MinISR: minISR, Lacking: health.Lacking(p.Replicas, p.ISR)})
 		}

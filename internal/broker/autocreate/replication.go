@@ -1,0 +1,58 @@
+package autocreate
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+)
+
+// formationWait is how long after its start a broker expects one broker for each controller. The
+// controller adds the replicas of later ones. But those lead nothing, and records have fewer copies
+// until then.
+const formationWait = 10 * time.Second
+
+// isForming reports whether more brokers are about to register, which would raise the default
+// replication factor.
+func (a *Creator) isForming(img *metadata.Image) bool {
+	expected := min(a.view.Static.ConfiguredControllers(), metadata.SafeReplicas)
+	return img.HasDefaultReplicas() && img.DefaultReplicas() < expected && time.Since(a.view.Began) < formationWait
+}
+
+// awaitBrokers delays a request that needs the default replication factor while the cluster is
+// forming, for at most half of its timeout.
+func (a *Creator) awaitBrokers(ctx context.Context, req *kmsg.CreateTopicsRequest) {
+	byDefault := func(t kmsg.CreateTopicsRequestTopic) bool {
+		return t.ReplicationFactor == -1 && len(t.ReplicaAssignment) == 0
+	}
+	if a.view.Static.IsSet(config.DefaultFactorKey) || !slices.ContainsFunc(req.Topics, byDefault) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(formationWait-time.Since(a.view.Began), time.Duration(req.TimeoutMillis)*time.Millisecond/2))
+	defer cancel()
+	_ = a.view.Await(ctx, func(img *metadata.Image) bool { return !a.isForming(img) }) // or else the topics grow later
+}
+
+// internalFactor returns the replication factor of an internal topic, which key sets. While the
+// cluster is forming, the controller refuses the key's default, and clients try again.
+func (a *Creator) internalFactor(key string) int16 {
+	c, img := a.view.Config(), a.view.Image()
+	if !img.HasDefaultReplicas() || a.isForming(img) {
+		return int16(c.Int(key))
+	}
+	return int16(c.IntOr(key, img.DefaultReplicas()))
+}
+
+// internalMinISR returns min.insync.replicas of an internal topic, which key sets.
+func (a *Creator) internalMinISR(key string, factor int16) string {
+	c := a.view.Config()
+	if !a.view.Image().HasDefaultReplicas() {
+		return c.String(key)
+	}
+	return strconv.Itoa(c.IntOr(key, metadata.MinISROf(int(factor))))
+}
