@@ -52,6 +52,8 @@ type FeatureChange struct {
 	Name string `json:"name"`
 	From int16  `json:"from"`
 	To   int16  `json:"to"`
+	// Effects are sentences on what the level changes for topics that exist or are created.
+	Effects []string `json:"effects,omitempty" doc:"what the new level changes for topics"`
 }
 
 // PlanUpgrade returns the features that can have a higher level, each with the highest level that
@@ -59,7 +61,13 @@ type FeatureChange struct {
 // not 0, the plan only raises metadata.version, to that level; the controller validates it.
 func PlanUpgrade(ctx context.Context, c *Cluster, metadata protocol.MetadataVersion) ([]FeatureChange, error) {
 	changes, err := raisable(ctx, c)
-	if err != nil || metadata == 0 {
+	if err != nil {
+		return nil, err
+	}
+	if metadata == 0 {
+		if i := slices.IndexFunc(changes, FeatureChange.bringsDefaults); i >= 0 {
+			changes[i].Effects, err = replicationEffects(ctx, c)
+		}
 		return changes, err
 	}
 	one := FeatureChange{Name: protocol.FeatureMetadataVersion, To: int16(metadata)}
@@ -95,7 +103,7 @@ func raisable(ctx context.Context, c *Cluster) ([]FeatureChange, error) {
 	var changes []FeatureChange
 	for _, f := range common {
 		if f.Max > f.Finalized && f.Name != protocol.FeatureKRaftVersion {
-			changes = append(changes, FeatureChange{f.Name, f.Finalized, f.Max})
+			changes = append(changes, FeatureChange{Name: f.Name, From: f.Finalized, To: f.Max})
 		}
 	}
 	return changes, nil

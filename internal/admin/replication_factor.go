@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/metadata"
 )
 
 // PlanReplicationFactor returns the reassignments that give each partition of the topics factor
@@ -46,6 +49,38 @@ func PlanReplicationFactor(ctx context.Context, c *Cluster, topics []kadm.TopicD
 		moves = append(moves, more...)
 	}
 	return moves, nil
+}
+
+// WithFewerReplicas returns the topics with only those partitions that have fewer than factor
+// replicas. It leaves out topics that have none.
+func WithFewerReplicas(topics []kadm.TopicDetail, factor int) (short []kadm.TopicDetail) {
+	for _, t := range topics {
+		t.Partitions = maps.Clone(t.Partitions)
+		maps.DeleteFunc(t.Partitions, func(_ int32, p kadm.PartitionDetail) bool { return len(p.Replicas) >= factor })
+		if len(t.Partitions) > 0 {
+			short = append(short, t)
+		}
+	}
+	return short
+}
+
+// InheritedFactor returns the replication factor to request for a topic that takes after another
+// one. t has that one's factor. request is -1 if that factor is below three and the cluster's
+// default is no lower, so that the copy of a single node's topic is as safe as any new topic. gets
+// is the number of replicas that results.
+func InheritedFactor(ctx context.Context, client kmsg.Requestor, t kmsg.CreateTopicsRequestTopic) (request, gets int16) {
+	inherited := t.ReplicationFactor
+	if inherited >= metadata.SafeReplicas {
+		return inherited, inherited
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	t.ReplicationFactor = -1
+	req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{t}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 || resp.Topics[0].ReplicationFactor < inherited {
+		return inherited, inherited // the request with this factor reports any error that matters
+	}
+	return -1, resp.Topics[0].ReplicationFactor
 }
 
 // ChangeReplicationFactor carries out a plan of [PlanReplicationFactor] as [Reassign] does. Unless

@@ -14,14 +14,19 @@ import (
 	"ottla/internal/admin/loadtest"
 	"ottla/internal/base/humanize"
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 )
 
 // costOf says what a topic with the defaults of a configuration costs, and what remote storage
 // saves, or would. It is empty if records are kept without limit.
 func costOf(c *config.Config) string {
 	t := c.Topic(map[string]string{"remote.storage.enable": "true"})
+	replicas := metadata.SafeReplicas
+	if c.LoneNode() {
+		replicas = 1
+	}
 	u := loadtest.Usage{
-		Rate: 1e6, Partitions: 1, Replicas: max(1, c.Int("default.replication.factor")), Kept: t.Duration("retention.ms"), Local: 24 * time.Hour,
+		Rate: 1e6, Partitions: 1, Replicas: max(1, c.IntOr(config.DefaultFactorKey, replicas)), Kept: t.Duration("retention.ms"), Local: 24 * time.Hour,
 		SegmentBytes: t.Bytes("segment.bytes"), SegmentAge: t.Duration("segment.ms"), Reads: 1,
 	}
 	if u.Kept <= u.Local || t.Long("retention.bytes") >= 0 {

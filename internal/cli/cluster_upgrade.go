@@ -57,6 +57,9 @@ func (a *app) clusterUpgrade() *cobra.Command {
 			for _, c := range changes {
 				_, line := featureChangeLine(c)
 				a.note("%s", line)
+				for _, effect := range c.Effects {
+					a.note("  %s", effect)
+				}
 			}
 			agreed, err := a.confirm("raise these feature levels permanently")
 			if err != nil || !agreed {

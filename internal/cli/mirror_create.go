@@ -74,7 +74,7 @@ func (s *specFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&s.exclude, "exclude", "", "regular `expression` for the whole names of topics to leave out")
 	f.StringSliceVar(&s.follow, "follow", nil, "`what` follows the source besides records: any of settings, offsets, acls and schemas, or none (a new mirror: settings,offsets, and schemas if the source has a registry)")
 	f.StringArrayVarP(&s.settings, "config", "c", nil, "topic setting `key=value` that overrides the source's in all mirrored topics; may be repeated")
-	f.Int16Var(&s.replicas, "replication-factor", 0, "replicas of each partition of a new topic (0: default.replication.factor if that is set, else as at the source)")
+	f.Int16Var(&s.replicas, "replication-factor", 0, "replicas of each partition of a new topic (0: default.replication.factor if that is set, else as at the source, at least as any new topic)")
 	f.StringVar(&s.throttle, "throttle", "", "limit of the copying, in `bytes` per second for all brokers together, such as 50M (0: none)")
 	f.Int32Var(&s.fetchers, "fetchers", 0, "most connections from a log directory to one broker of the source (0: by the round trip)")
 	f.DurationVar(&s.syncInterval, "sync-interval", 0, fmt.Sprintf("how often topics, settings, ACLs and offsets follow (0: %s)", protocol.DefaultMirrorSyncMs*time.Millisecond))

@@ -59,7 +59,7 @@ func (r *restoreFlags) checkSchemaIDs(ctx context.Context, restorer *restore.Res
 
 func (r *restoreFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&r.lost, "lost-cluster", "", "`id` of the cluster that owned the store; all its brokers must be stopped permanently")
-	f.Int16Var(&r.replicas, "replication-factor", -1, "replicas of each partition (default: as stored, at most one for each broker; if unknown, default.replication.factor)")
+	f.Int16Var(&r.replicas, "replication-factor", -1, "replicas of each partition (default: as stored, at most one for each broker, at least as any new topic)")
 	f.StringArrayVarP(&r.settings, "config", "c", nil, "topic setting `key=value` that overrides the stored one, such as retention.ms=-1; may be repeated")
 	f.BoolVar(&r.trustIDs, "trust-schema-ids", false, "restore a lost cluster's records although this cluster has schemas: those are the same, or the records have no ids")
 }

@@ -37,7 +37,7 @@ func (a *app) topicCopy() *cobra.Command {
 			f.StringVar(&to.commandConfig, "to-command-config", "", "client properties `file` for the destination; the source's properties are not used for another cluster")
 			f.StringVar(&to.profile, "to-profile", "", "`name` of the destination's profile")
 			f.StringArrayVar(&to.properties, "to-property", nil, "a client property for the destination, `key=value`; may be repeated")
-			f.Int16Var(&c.Replicas, "replication-factor", -1, "replicas of each partition of a new topic (default: as the source, at most one for each broker)")
+			f.Int16Var(&c.Replicas, "replication-factor", -1, "replicas of each partition of a new topic (default: as the source, at most one for each broker, at least as any new topic)")
 			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value` that overrides the source's in a new topic; may be repeated")
 			f.BoolVar(&c.TrustSchemaIDs, "trust-schema-ids", false, "copy records to another cluster although their schema ids may name other schemas there")
 			f.BoolVar(&a.dryRun, "dry-run", false, "show what would be copied, and change nothing")

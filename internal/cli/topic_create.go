@@ -56,12 +56,12 @@ func (a *app) topicCreate() *cobra.Command {
 	var ifNot bool
 	return a.leaf(leaf{
 		use: "create NAME…", short: "Create topics.",
-		example: "ottla topic create hello -p 3\nottla topic create cdc -p 12 --replication-factor 3 -c min.insync.replicas=2 -c retention.ms=30d\n" +
+		example: "ottla topic create hello -p 3\nottla topic create cdc -p 12 --replication-factor 5 -c min.insync.replicas=3 -c retention.ms=30d\n" +
 			"ottla topic create a b c --if-not-exists",
 		args: cobra.ArbitraryArgs, result: []admin.TopicCreated{},
 		flags: func(f *pflag.FlagSet) {
 			f.Int32VarP(&partitions, "partitions", "p", -1, "number of partitions (default: num.partitions of the broker)")
-			f.Int16Var(&replicas, "replication-factor", -1, "replication factor (default: default.replication.factor of the broker)")
+			f.Int16Var(&replicas, "replication-factor", -1, "replication factor (default: default.replication.factor; if that is not set, 3 or the number of brokers)")
 			f.StringVar(&assignment, "replica-assignment", "", "manual replica assignment: `1:2,2:3` puts partition 0 on brokers 1 and 2, and partition 1 on 2 and 3")
 			f.StringArrayVarP(&settings, "config", "c", nil, "topic setting `key=value`; may be repeated")
 			f.StringSliceVar(&names, "topic", nil, "topics, as an alternative to the arguments")

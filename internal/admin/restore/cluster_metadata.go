@@ -145,7 +145,10 @@ func (c *clusterRestore) missingValues(saved backup.Settings, have map[string]st
 	for _, key := range slices.Sorted(maps.Keys(saved.Values)) {
 		value := saved.Values[key]
 		switch actual, set := have[key]; {
-		// The controller of a new cluster sets min.insync.replicas by itself (KIP-966).
+		// A controller stores min.insync.replicas=1 by itself (KIP-966), and may report it. So a
+		// saved 1 need not be a choice, and must not replace the default.
+		case !set && key == "min.insync.replicas" && value == "1" && saved.Resource().Name == "":
+			c.notef("%s keeps the default of %s, and had 1", saved.Resource(), key)
 		case !set, key == "min.insync.replicas" && isLess(actual, value):
 			missing[key] = value
 		case actual != value:

@@ -94,7 +94,7 @@ type TopicPlan struct {
 	Result Topic // without Records
 	// StoredReplicas is the replication factor that the topic had; 0 if the store does not say.
 	// Unless [Restorer].Replicas is set, the topic gets as many replicas, but at most one for each
-	// broker; for 0, default.replication.factor.
+	// broker. See also [admin.InheritedFactor]. For 0 it gets default.replication.factor.
 	StoredReplicas int
 
 	id      uuid.UUID // zero for a topic that is created without records
@@ -223,6 +223,9 @@ func (r *Restorer) newTopicPlan(name string, settings tiered.TopicSettings, brok
 
 // validate has the cluster check the creation of a topic, and adds its replication factor to p.
 func (r *Restorer) validate(ctx context.Context, p TopicPlan) (TopicPlan, error) {
+	if r.Replicas == -1 && p.StoredReplicas > 0 {
+		p.request.ReplicationFactor, _ = admin.InheritedFactor(ctx, r.Client, p.request)
+	}
 	would, err := r.create(ctx, p.request, true)
 	p.Result.Replicas = int(would.ReplicationFactor)
 	return p, err

@@ -48,11 +48,12 @@ func (p *Plan) planSettings(ctx context.Context, brokers int) error {
 		return err
 	}
 	s := &p.settings
-	if s.replicas = p.Replicas; s.replicas < 0 {
-		s.replicas = int16(min(admin.FewestReplicas(p.source), brokers))
-	}
-	if had := admin.FewestReplicas(p.source); p.Result.Created && p.Replicas < 0 && brokers < had {
-		p.notef("%s has %d replicas of each partition, and %s gets %d, one on each broker", p.From, had, p.To, brokers)
+	if s.replicas = p.Replicas; s.replicas < 0 && p.Result.Created {
+		had, gets := admin.FewestReplicas(p.source), int16(0)
+		req := admin.CreateRequest([]string{p.To}, int32(p.Result.Partitions), int16(min(had, brokers)), nil)
+		if s.replicas, gets = admin.InheritedFactor(ctx, p.Destination, req.Topics[0]); int(gets) < had {
+			p.notef("%s has %d replicas of each partition, and %s gets %d, one on each broker", p.From, had, p.To, gets)
+		}
 	}
 	if s.effective, err = p.effectiveSettings(ctx, nil); err != nil {
 		return err

@@ -32,7 +32,7 @@ type Copier struct {
 	// must be idempotent.
 	DialProducer func(context.Context, ...kgo.Opt) (*kgo.Client, error)
 
-	Replicas int16             // of a new destination; -1: as the source, at most one for each broker
+	Replicas int16             // of a new destination; -1: as the source, see [admin.InheritedFactor]
 	Settings map[string]string // override those of the source in a new destination
 	// TrustSchemaIDs allows records whose ids another cluster may have given to other schemas.
 	TrustSchemaIDs bool

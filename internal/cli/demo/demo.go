@@ -99,17 +99,15 @@ func (d *Demo) start(ctx context.Context, i int) (err error) {
 		voters = append(voters, fmt.Sprintf("%d@%s", v+1, local(port)))
 	}
 	properties := map[string]string{
-		"node.id":                        strconv.Itoa(i + 1),
-		"listeners":                      fmt.Sprintf("PLAINTEXT://%s,%s://%s,CONTROLLER://%s", local(d.ports.Clients[i]), appsListener, local(0), local(d.ports.Controllers[i])),
-		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT," + appsListener + ":SSL",
-		"controller.quorum.voters":       strings.Join(voters, ","),
-		"ottla.console.cluster.name":     "demo",
-		"ottla.console.listener":         local(d.ports.Consoles[i]),
-		"ottla.schema.registry.listener": local(0),
-		"ottla.table.store.url":          d.tableStore(),
-		"default.replication.factor":     "3", "min.insync.replicas": "2", "offsets.topic.replication.factor": "3",
-		"transaction.state.log.replication.factor": "3", "transaction.state.log.min.isr": "2",
-		"share.coordinator.state.topic.num.partitions": "3", "share.coordinator.state.topic.replication.factor": "3", "share.coordinator.state.topic.min.isr": "2",
+		"node.id":                                      strconv.Itoa(i + 1),
+		"listeners":                                    fmt.Sprintf("PLAINTEXT://%s,%s://%s,CONTROLLER://%s", local(d.ports.Clients[i]), appsListener, local(0), local(d.ports.Controllers[i])),
+		"listener.security.protocol.map":               "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT," + appsListener + ":SSL",
+		"controller.quorum.voters":                     strings.Join(voters, ","),
+		"ottla.console.cluster.name":                   "demo",
+		"ottla.console.listener":                       local(d.ports.Consoles[i]),
+		"ottla.schema.registry.listener":               local(0),
+		"ottla.table.store.url":                        d.tableStore(),
+		"share.coordinator.state.topic.num.partitions": "3",
 		// A node that was stopped leads again while people still watch.
 		"leader.imbalance.check.interval.seconds": "10",
 	}

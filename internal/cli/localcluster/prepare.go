@@ -97,10 +97,10 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 	}
 	p := properties.NewProperties()
 	p.DisableExpansion = true
-	for _, kv := range append([][2]string{
+	for _, kv := range [][2]string{
 		{"node.id", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
 		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(consoles[i])},
-	}, clusterSettings(count)...) {
+	} {
 		if _, _, err := p.Set(kv[0], kv[1]); err != nil {
 			return err
 		}
@@ -135,18 +135,4 @@ func FreePorts(from, count int) (ports []int, err error) {
 		taken, ports = append(taken, l), append(ports, port)
 	}
 	return ports, nil
-}
-
-// clusterSettings are the settings of all nodes of a new cluster.
-func clusterSettings(count int) [][2]string {
-	replicas, minISR := min(count, 3), 1
-	if replicas == 3 {
-		minISR = 2
-	}
-	r := strconv.Itoa(replicas)
-	return [][2]string{
-		{"default.replication.factor", r}, {"min.insync.replicas", strconv.Itoa(minISR)}, {"offsets.topic.replication.factor", r},
-		{"transaction.state.log.replication.factor", r}, {"transaction.state.log.min.isr", strconv.Itoa(minISR)},
-		{"share.coordinator.state.topic.replication.factor", r}, {"share.coordinator.state.topic.min.isr", strconv.Itoa(minISR)},
-	}
 }

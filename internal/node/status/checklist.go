@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/observe/checklist"
 	"ottla/internal/observe/health"
@@ -32,6 +33,8 @@ func (r *Reporter) Checklist(ctx context.Context) []checklist.Finding {
 	img := r.view.Image()
 	b := checklist.Broker{Config: r.view.Config(), Health: r.facts(), Disks: r.probeDisks(ctx)}
 	b.Health.Uncovered = r.uncovered.get(img, b.Config, findUncoveredTopics)
+	b.Replicas = b.Config.IntOr(config.DefaultFactorKey, img.DefaultReplicas())
+	b.MinISR = b.Config.IntOr(config.MinISRKey, img.DefaultMinISR(metadata.SafeReplicas))
 	b.MaxFiles, b.MaxMaps = vfs.Limits()
 	b.Policies, b.DefaultQuotas = policy.FromSettings(img.Config(metadata.ClusterDefaults)), defaultQuotas(img)
 	for topic := range b.Policies.Violations(img, b.Config.Topic(nil), func(string) bool { return true }) {

@@ -22,13 +22,14 @@ func findUncoveredTopics(img *metadata.Image, c *config.Config) (uncovered []hea
 	for t := range img.Topics() {
 		settings := c.Topic(img.Config(metadata.TopicResource(t.Name)))
 		d := health.TopicDurability{
-			Name: t.Name, Replicas: math.MaxInt, MinISR: settings.Int("min.insync.replicas"),
+			Name: t.Name, Replicas: math.MaxInt,
 			DurableAcks:      c.Bool("ottla.acks.durable") || settings.Long("flush.messages") == 1,
 			UncleanElections: settings.Bool("unclean.leader.election.enable"),
 		}
 		for _, p := range t.Partitions() {
-			d.Replicas = min(d.Replicas, len(p.Replicas))
+			d.Replicas = min(d.Replicas, len(p.Replicas)-len(p.Removing))
 		}
+		d.MinISR = settings.IntOr(config.MinISRKey, img.DefaultMinISR(d.Replicas))
 		if !d.IsCovered() {
 			uncovered = append(uncovered, d)
 		}

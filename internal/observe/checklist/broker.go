@@ -20,6 +20,9 @@ import (
 // A Broker has the facts of one broker.
 type Broker struct {
 	Config *config.Config // with the dynamic settings
+	// Replicas is the replication factor of a new topic. MinISR is min.insync.replicas of a topic
+	// with three replicas. Both are in force, whether they are set or not.
+	Replicas, MinISR int
 	// Health has all uncovered topics, also in a cluster of fewer than three brokers.
 	Health            health.Facts
 	Disks             []Disk
@@ -70,18 +73,20 @@ var brokerChecks = []check[*Broker]{
 func (b *Broker) Check() []Finding { return run(brokerChecks, b) }
 
 func (b *Broker) replicationFactor() []Finding {
-	n := b.Config.Int("default.replication.factor")
-	return found("default.replication.factor=%d", n).require(n >= health.CoveredReplicas, Fail, "Set it to 3 in the file of each node, and restart them.")
+	remedy := "Add brokers until there are three. Then run `ottla cluster upgrade`."
+	if b.Config.IsSet(config.DefaultFactorKey) {
+		remedy = "Remove it from the file of each node, and restart them."
+	}
+	return found("default.replication.factor=%d", b.Replicas).require(b.Replicas >= health.CoveredReplicas, Fail, remedy)
 }
 
 func (b *Broker) minISR() []Finding {
 	const remedy = "Run `ottla config set cluster min.insync.replicas=2`."
-	n := b.Config.Int("min.insync.replicas")
-	f := found("min.insync.replicas=%d", n)
-	if n >= max(b.Config.Int("default.replication.factor"), health.CoveredReplicas) {
+	f := found("min.insync.replicas=%d for three replicas", b.MinISR)
+	if b.MinISR >= max(b.Replicas, health.CoveredReplicas) {
 		return f.require(false, Warn, "Writes stop whenever one replica is away. "+remedy)
 	}
-	return f.require(n >= health.CoveredMinISR, Fail, remedy)
+	return f.require(b.MinISR >= health.CoveredMinISR, Fail, remedy)
 }
 
 // setting returns the check of a dynamic boolean setting.

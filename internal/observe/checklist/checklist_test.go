@@ -24,7 +24,7 @@ func readyBroker(t *testing.T, settings ...string) *Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Broker{Config: c, MaxFiles: 100_000, MaxMaps: 65_530, Segments: 100,
+	return &Broker{Config: c, Replicas: c.Int(config.DefaultFactorKey), MinISR: c.Int(config.MinISRKey), MaxFiles: 100_000, MaxMaps: 65_530, Segments: 100,
 		DefaultQuotas: []string{"producer_byte_rate", "consumer_byte_rate"}, Policies: rules("replicas=3..", "min.insync.replicas=2..", "unclean.leader.election.enable=false"),
 		Disks: []Disk{{Path: "/d", FileSystem: "xfs", Sync: time.Millisecond}}, Health: health.Facts{Dirs: []health.Dir{{Path: "/d", Total: 100, Free: 31}}}}
 }

@@ -31,8 +31,8 @@ var conditions = []struct {
 	what, remedy string
 }{
 	{func(t TopicDurability) bool { return t.Replicas < CoveredReplicas },
-		"Fewer than 3 replicas", "`ottla partition move TOPIC --to` with three brokers"},
-	{func(t TopicDurability) bool { return t.MinISR < CoveredMinISR },
+		"Fewer than 3 replicas", "`ottla topic set-replication-factor --at-least 3`"},
+	{func(t TopicDurability) bool { return t.Replicas >= CoveredReplicas && t.MinISR < CoveredMinISR },
 		"min.insync.replicas=1", "`ottla config set cluster min.insync.replicas=2`, unless the topic has its own value"},
 	{func(t TopicDurability) bool { return t.UncleanElections },
 		"Unclean leader elections", "`ottla topic alter TOPIC -c unclean.leader.election.enable=false`"},

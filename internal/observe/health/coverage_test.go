@@ -18,7 +18,7 @@ func TestCoverageIsAdvice(t *testing.T) {
 	if len(problems) != 1 || !Healthy(problems) || Ready(problems) != nil {
 		t.Fatalf("want one warning: %+v", problems)
 	}
-	for _, want := range []string{"replicas: a (", "min.insync.replicas=1: a, b (", "elections: c (", "acks: d ("} {
+	for _, want := range []string{"replicas: a (`ottla topic set-replication-factor --at-least 3`", "min.insync.replicas=1: b (", "elections: c (", "acks: d ("} {
 		if !strings.Contains(problems[0].Means, want) {
 			t.Errorf("%q lacks %q", problems[0].Means, want)
 		}
