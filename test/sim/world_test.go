@@ -85,11 +85,12 @@ type world struct {
 	dialer func(host string) transport.DialFunc // net.Dialer, unless a test wraps it
 	nodes  []*node                              // controllers first
 
-	store     objstore.Store // for remote storage; nil: there is none
-	clusterID string         // ottla.cluster.id; empty: the controllers agree on one
-	made      []string       // topics whose creation was acknowledged
-	log       lines          // warnings of all nodes
-	remains   sync.WaitGroup // of processes that were killed
+	store       objstore.Store // for remote storage; nil: there is none
+	clusterID   string         // ottla.cluster.id; empty: the controllers agree on one
+	factorUnset bool           // nodes do not set default.replication.factor=1
+	made        []string       // topics whose creation was acknowledged
+	log         lines          // warnings of all nodes
+	remains     sync.WaitGroup // of processes that were killed
 }
 
 // lines collects what nodes log.
@@ -193,6 +194,9 @@ func (n *node) properties() map[string]string {
 		p["process.roles"], p["listeners"] = "broker,controller", "PLAINTEXT://"+n.address()+",CONTROLLER://"+n.host()+":9093"
 	case n.controller:
 		p["process.roles"], p["listeners"] = "controller", "CONTROLLER://"+n.address()
+	}
+	if n.w.factorUnset {
+		delete(p, "default.replication.factor")
 	}
 	maps.Copy(p, n.settings)
 	return p

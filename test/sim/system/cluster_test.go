@@ -86,6 +86,7 @@ type observer interface {
 type cluster struct {
 	layout
 	name     string
+	unset    bool              // see newCluster
 	minISR   int               // of all topics, the internal ones included
 	settings map[string]string // of all nodes
 	fsync    time.Duration     // that a sound disk takes
@@ -118,6 +119,7 @@ type cluster struct {
 //	stray   some requests arrive late, twice or out of order; for all clusters, in the first line
 //	dns     a restarted node has a new address, and its name leads to the old one for so long
 //	defaults   failures are detected with the default settings
+//	unset   nodes set no key of replication; min.insync.replicas is only what the oracle assumes
 //	logins  brokers authenticate to each other, on a listener of their own; so may the guest
 //	members    brokers read the groups of OAUTHBEARER's tokens, on a listener of its own
 //	registry   brokers serve the schema registry
@@ -135,18 +137,14 @@ func newCluster(spec args, net *network, store *sharedStore, o observer) *cluste
 		maps.Copy(c.settings, memberSettings)
 	}
 	c.settings[clusterIDKey] = c.name + c.settings[clusterIDKey][1:]
-	for _, prefix := range []string{"offsets.topic", "transaction.state.log", "share.coordinator.state.topic", "rlmm.config.remote.log.metadata.topic"} {
-		c.settings[prefix+".replication.factor"] = fmt.Sprint(min(c.brokers, 3))
-		if prefix != "offsets.topic" {
-			c.settings[prefix+".min.isr"] = fmt.Sprint(c.minISR)
-		}
-	}
 	if spec.bool("defaults") {
 		for _, key := range []string{"broker.heartbeat.interval.ms", "broker.session.timeout.ms", "replica.lag.time.max.ms", "metadata.max.idle.interval.ms"} {
 			delete(c.settings, key)
 		}
 	}
 	maps.Copy(c.settings, spec.settings())
+	c.unset = spec.bool("unset")
+	c.setReplication()
 	rng, remote := spec.rand(), net.hosts
 	for id := 1; id <= c.nodes(); id++ {
 		m := newMachine(c, int32(id))

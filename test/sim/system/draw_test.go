@@ -53,6 +53,7 @@ func drawPlan(seed uint64) plan {
 	d.drawIdle()
 	d.drawDNS()
 	d.drawMembers()
+	d.drawUnset()
 	d.sort()
 	return d.plan
 }

@@ -132,6 +132,9 @@ func (q *failingQueue) create(c *client, grows bool) bool {
 	for _, name := range []string{q.deadLetterTopic(), q.name} {
 		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: int16(len(q.like.spec.ids("replicas")))}
 		settings := copySettings(q.like)
+		if c.needsOwnMinISR(q.like.spec) {
+			settings["min.insync.replicas"] = fmt.Sprint(c.minISR)
+		}
 		settings["errors.deadletterqueue.group.enable"], settings["unclean.leader.election.enable"] = "true", "false"
 		for key, value := range settings {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})

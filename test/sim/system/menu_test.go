@@ -117,6 +117,7 @@ var menu = []operation{
 	{"members", adminOp, 0, "broker", nil, grantToGroups},
 	{"revoke", adminOp, 0, "after", nil, revokeUser},
 	{"configure-brokers", adminOp, 1, "", drawBrokerSetting, configureBrokers},
+	{"create-default", adminOp, 0, "", nil, createByDefault},
 	{"lower-default", adminOp, 0, "topic", nil, lowerDefault},
 	{"user", adminOp, 1, "iterations undo", drawUser, setUser},
 	{"reset-group", adminOp, 2, "topic how", drawResetGroup, resetGroup},

@@ -48,8 +48,8 @@ type args []string
 
 // The arguments of the lines that are not steps.
 const (
-	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults logins members registry metrics sources"
-	topicUsage   = "name replicas partitions keys segment padded epoch"
+	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults unset logins members registry metrics sources"
+	topicUsage   = "name replicas partitions keys segment padded shrinks epoch"
 )
 
 func (s step) String() string { return fmt.Sprintf("%v %s %v", s.at, s.verb, s.args) }
@@ -239,6 +239,7 @@ func TestPlanShares(t *testing.T) {
 		usual := strings.HasPrefix(p.cluster.String(), "brokers=3 controllers=3 min.insync.replicas=2 combined=true") && p.cluster.bool("defaults")
 		for name, holds := range map[string]bool{
 			"the usual layout":       usual,
+			"default replication":    p.cluster.bool("unset"),
 			"a power failure in it":  usual && has(func(s step) bool { return s.verb == "power" && s.text("node") == "all" }),
 			"a long absence":         has(func(s step) bool { return s.text("node") != "" && s.duration("for") > longAbsence }),
 			"new addresses":          p.cluster.duration("dns") > 0 && p.hasAny(replacing...),
@@ -252,7 +253,7 @@ func TestPlanShares(t *testing.T) {
 		}
 	}
 	t.Logf("of %d plans: %v", plans, counts)
-	for name, percent := range map[string]int{"the usual layout": 47, "a power failure in it": 10, "a long absence": 4, "new addresses": 8, "large records": 5, "ACLs of groups": 5, "five batches in flight": 20} {
+	for name, percent := range map[string]int{"the usual layout": 47, "default replication": 55, "a power failure in it": 10, "a long absence": 4, "new addresses": 8, "large records": 5, "ACLs of groups": 5, "five batches in flight": 20} {
 		if counts[name] < plans*percent/100 {
 			t.Errorf("%d of %d plans have %s, want at least %d %%", counts[name], plans, name, percent)
 		}

@@ -46,6 +46,7 @@ type topic struct {
 //	keys         how many different ones producers use, if not ever new ones
 //	segment      its size in bytes, if not segmentBytes
 //	padded       its settings have white space around them, and include min.insync.replicas
+//	shrinks      a step leaves it fewer than three replicas, see needsOwnMinISR
 //	epoch        its first leader epoch, as for a topic that is restored
 func newTopic(r *run, spec args) *topic {
 	t := declareTopic(r, spec)
@@ -137,7 +138,7 @@ func (c *client) create(t *topic, settings map[string]string) {
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: rotated(t.spec.ids("replicas"), i)})
 	}
 	settings["internal.segment.bytes"] = cmp.Or(settings["internal.segment.bytes"], fmt.Sprint(t.segmentBytes()))
-	if t.spec.bool("padded") {
+	if t.spec.bool("padded") || settings["min.insync.replicas"] == "" && c.needsOwnMinISR(t.spec) {
 		settings["min.insync.replicas"] = fmt.Sprint(c.minISR)
 	}
 	for key, value := range settings {
