@@ -19,7 +19,7 @@ func TestActiveController(t *testing.T) {
 	var address string
 	for _, own := range []map[string]string{
 		{"node.id": "2", "process.roles": "controller", "listeners": "CONTROLLER://" + controller},
-		{"node.id": "1", "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:0"},
+		{"node.id": "1", "process.roles": "broker", "listeners": "PLAINTEXT://127.0.0.1:0", "offsets.topic.replication.factor": "3"},
 	} {
 		own["controller.listener.names"], own["controller.quorum.voters"] = "CONTROLLER", "2@"+controller
 		address = startBroker(t, ottla.Config{Properties: own}).Addr()

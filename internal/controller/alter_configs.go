@@ -237,6 +237,9 @@ func (t *turn) setConfig(key resourceKey, next map[string]string, named map[stri
 	if r.Type == metadata.BrokerConfig {
 		t.policyCheck = nil
 	}
+	if named == nil && chosen != wasChosen { // the audit trail goes by the records of settings
+		named = map[string]bool{minISRKey: true}
+	}
 	minor := metadata.SettingsBytes(next) <= minorSettingsBytes
 	if err := t.admit(r.Object(), minor, func() { t.emitConfig(r, old, stored, named) }); err != nil {
 		return err

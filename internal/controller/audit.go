@@ -190,6 +190,9 @@ func (d *difference) settings() {
 			continue // they are in the entry of its creation or deletion
 		}
 		all := audit.New(audit.Alter, configTypes[r.Type], r.Name)
+		if r == metadata.ClusterDefaults {
+			c.Old, c.New = chosenSettings(d.before), chosenSettings(d.after)
+		}
 		all.Compare(c.Old, c.New, secretsOf(r))
 		settings, policies := all, audit.New(audit.Alter, audit.Policy, "")
 		settings.Changes = nil

@@ -56,7 +56,7 @@ func TestDemotion(t *testing.T) {
 		"cut off":                     {steps: shrunk + accused + "; heartbeat id=1", setting: minISR2, want: "leader 2, ISR [2]"},
 		"cut off, one is eligible":    {steps: "isr t:0 isr=1,3; " + shrunk + accused + "; heartbeat id=1", setting: minISR2, want: "leader 3, ISR [3]"},
 		"cut off from one":            {steps: shrunk + "heartbeat id=2 silent=1; heartbeat id=1", setting: minISR2, want: alone},
-		"cut off, commits alone":      {steps: shrunk + accused + "; heartbeat id=1", want: alone},
+		"cut off, commits alone":      {steps: shrunk + accused + "; heartbeat id=1", setting: "min.insync.replicas=1", want: alone},
 		"cut off from crashed ones":   {steps: crashed + strings.Repeat(cutOff, 3) + strings.Repeat(well, 5) + "balance", setting: minISR2, want: "leader -1, ISR [], fenced"},
 		"cut off, none is recovered":  {steps: crashed + strings.Repeat(cutOff, 3) + strings.Repeat(well, 6) + "balance", setting: minISR2, want: alone},
 		"cut off now and then":        {steps: crashed + cutOff + cutOff + well + cutOff + "balance", setting: minISR2, want: alone},

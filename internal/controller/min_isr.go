@@ -100,6 +100,16 @@ func (t *turn) noteMinISRChosen(chosen bool) {
 	}
 }
 
+// chosenSettings returns the cluster's settings without a placeholder, whether or not that is in
+// force.
+func chosenSettings(img *metadata.Image) map[string]string {
+	settings := maps.Clone(img.Config(metadata.ClusterDefaults))
+	if img.HasMinISRPlaceholder() {
+		delete(settings, minISRKey)
+	}
+	return settings
+}
+
 // storedSettings returns what to store for a resource that is to have the settings in next, and
 // whether the cluster then has a min.insync.replicas of 1 by choice. named is as for setConfig.
 //

@@ -100,10 +100,10 @@ func TestPolicyOfCounts(t *testing.T) {
 	a := newAdmission(t)
 	a.accepts("create a.old partitions=5 factor=1",
 		"alter-config broker | @replicas=2..3 @partitions=..4 @total.partitions=20 @total.partitions.prefix.a.=10 @partitions.prefix.big=..")
-	a.refuses("create t", "replicas would be 1, but the rule for all topics allows 2 to 3")
+	a.refuses("create t factor=1", "replicas would be 1, but the rule for all topics allows 2 to 3")
 	a.refuses("create t validate-only factor=4 partitions=5", "allows 2 to 3; partitions would be 5")
 	a.refuses("create t assign=1/2", "replicas would be 1")
-	a.refuses("create __mine", "replicas would be 1")
+	a.refuses("create __mine factor=1", "replicas would be 1")
 	a.accepts("create __consumer_offsets _schemas __remote_log_metadata partitions=50 factor=1")
 	a.refuses("add-partitions a.old count=6", "partitions would be 6")
 	a.refuses("create a.1 a.2 validate-only factor=2 partitions=3", "'a.2' would violate a topic policy: total.partitions would be 11")
@@ -125,6 +125,15 @@ func TestPolicyOfReassignments(t *testing.T) {
 	a.refuses("reassign t:0 to=(1,2,3,4)", "replicas would be 4")
 	a.refuses("add-partitions t count=3 assign=(1,2,3,4)", "replicas would be 4")
 	a.accepts("reassign moved:0 to=2", "reassign old:0 to=(1,2)", "reassign old:0", "reassign old:0 to=(1,2)", "reassign old:0 to=1")
+}
+
+// TestPolicyOfDefaultMinISR: a rule goes by the value that follows from the replication factor.
+func TestPolicyOfDefaultMinISR(t *testing.T) {
+	a := newAdmission(t)
+	a.accepts("alter-config broker | @min.insync.replicas=2..", "create t assign=(1,2,3)")
+	a.refuses("create two factor=2", "min.insync.replicas would be 1 by default")
+	a.refuses("reassign t:0 to=(1,2)", "min.insync.replicas would be 1 by default")
+	a.refuses("alter-config broker | min.insync.replicas=1", "'t'")
 }
 
 func TestPolicyOfSettings(t *testing.T) {

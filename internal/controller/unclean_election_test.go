@@ -40,7 +40,7 @@ func TestUncleanElectionComparesLogs(t *testing.T) {
 			handle(&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{
 				Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
 				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3, 4}}},
-				Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: uncleanKey, Value: new(fmt.Sprint(c.bySetting))}},
+				Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: uncleanKey, Value: new(fmt.Sprint(c.bySetting))}, {Name: minISRKey, Value: new("1")}},
 			}}})
 			s.do("isr t:0 isr=1")
 			s.do("heartbeat id=1 fence")

@@ -114,7 +114,7 @@ func (f *follower) topicChange(img *metadata.Image, name string, t *sourceTopic,
 		f.notes.described[name] = describedTopic{notes, sourceMinISR(t, source)}
 	}
 	if have == 0 {
-		f.keepMinISR(img, wanted, t, min(sourceMinISR(t, source), f.replicationFactor(img, name, t)))
+		f.keepMinISR(img, wanted, t, sourceMinISR(t, source), f.replicationFactor(img, name, t))
 	}
 	change := &protocol.SourceTopic{Topic: name, TopicID: t.idText(), Partitions: make([]protocol.SourcePartition, len(t.partitions))}
 	for id, p := range t.partitions {

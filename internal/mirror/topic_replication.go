@@ -38,13 +38,14 @@ func sourceMinISR(t *sourceTopic, settings sourceSettings) int {
 	return min(n, t.replicas)
 }
 
-// keepMinISR adds the source's min.insync.replicas to the settings of a newly mirrored topic. It
-// does not if they or this cluster have a value, or if the default is as safe.
-func (f *follower) keepMinISR(img *metadata.Image, settings map[string]string, t *sourceTopic, minISR int) {
+// keepMinISR adds the source's min.insync.replicas to the settings of a newly mirrored topic, which
+// gets factor replicas. It does not if they or this cluster have a value, or if the source's is no
+// more than the default.
+func (f *follower) keepMinISR(img *metadata.Image, settings map[string]string, t *sourceTopic, minISR, factor int) {
 	_, set := settings[minISRKey]
 	isChosen := f.o.View.Config().IsSet(minISRKey) && !img.HasMinISRPlaceholder()
-	if !set && !isChosen && minISR > img.DefaultMinISR(t.replicas) {
-		settings[minISRKey] = strconv.Itoa(minISR)
+	if !set && !isChosen && minISR > img.DefaultMinISR(t.replicas) && factor > 1 {
+		settings[minISRKey] = strconv.Itoa(min(minISR, factor))
 	}
 }
 

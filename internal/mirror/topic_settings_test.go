@@ -144,6 +144,7 @@ func TestReplicationIsKept(t *testing.T) {
 		{name: "as at the source", brokers: 3, sourceMinISR: "2", want: "3/2"},
 		{name: "majority", brokers: 3, want: "3/2"},
 		{name: "too few brokers", brokers: 2, sourceMinISR: "3", want: "2/2", notes: 2},
+		{name: "two replicas stay writable", brokers: 2, sourceMinISR: "2", want: "2/1", notes: 2},
 		{name: "destination", brokers: 3, sourceMinISR: "2", settings: map[string]string{"default.replication.factor": "2", minISR: "1"}, want: "2/1", notes: 2},
 		{name: "flags", brokers: 3, sourceMinISR: "2", spec: protocol.MirrorSpec{ReplicationFactor: 2, TopicConfig: []protocol.Setting{{Key: minISR, Value: "1"}}}, want: "2/1", notes: 2},
 	} {

@@ -70,7 +70,7 @@ func TestCheckSettings(t *testing.T) {
 	defaults := config.Default().Topic(nil)
 	settings := func(pair string) Settings {
 		key, value, _ := strings.Cut(pair, "=")
-		return Settings{map[string]string{key: value}, defaults}
+		return Settings{map[string]string{key: value}, defaults, 1}
 	}
 	for _, c := range []struct {
 		rule, before, next string // before is empty for a new topic

@@ -81,6 +81,7 @@ func scenarios() []scenario {
 		{"AlterConfigs", "alter topic t: retention.ms 90000000> segment.ms >3600000", func(c *cluster) {
 			c.did(c.admin.kadm.AlterTopicConfigsState(c.t.Context(), []kadm.AlterConfig{{Name: "segment.ms", Value: new("3600000")}}, "t"))
 		}},
+		{"IncrementalAlterConfigs", `alter broker : min.insync.replicas >1`, func(c *cluster) { c.set(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas", "1") }},
 		{"IncrementalAlterConfigs", `alter broker : plugin.key >\[hidden\]`, func(c *cluster) { c.set(kmsg.ConfigResourceTypeBroker, "", "plugin.key", secret) }},
 		{"IncrementalAlterConfigs", "alter policy : ottla.topic.policy.partitions >..50", func(c *cluster) {
 			c.set(kmsg.ConfigResourceTypeBroker, "", "ottla.topic.policy.partitions", "..50")
