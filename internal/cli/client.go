@@ -165,7 +165,7 @@ func (a *app) producerConfig(choosesPartitions bool) (*clientconfig.Config, clie
 func (a *app) baseOptions() []kgo.Opt {
 	dialer := &net.Dialer{Timeout: min(a.timeout, clientconfig.DialTimeout)}
 	opts := []kgo.Opt{
-		handshake.Dialer(dialer.DialContext),
+		handshake.Dialer(handshake.OneCluster(dialer.DialContext)),
 		kgo.RetryTimeout(a.timeout), kgo.RequestTimeoutOverhead(min(max(a.timeout, 100*time.Millisecond), 15*time.Minute)), // kgo's bounds
 	}
 	if a.verbose {

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
 	"ottla/internal/clientconfig"
+	"ottla/internal/protocol/handshake"
 )
 
 // failoverTime is how long a command goes on by default while it can write or read nothing. It
@@ -139,7 +140,7 @@ func mayBeWritten(err error) bool {
 // isAnswer reports whether err comes from a broker or the network. Others are messages of kgo to
 // itself, such as "producer id needs reloading".
 func isAnswer(err error) bool {
-	return errors.As(err, new(*kerr.Error)) || errors.As(err, new(net.Error))
+	return errors.As(err, new(*kerr.Error)) || errors.As(err, new(net.Error)) || errors.As(err, new(*handshake.WrongAddressError))
 }
 
 // Log implements kgo.Logger, and keeps the last error that a broker or the network gave.

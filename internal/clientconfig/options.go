@@ -55,6 +55,9 @@ func (c *Config) securityOptions() ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
+		if c.dial == nil { // a command's; a mirror checks its source by itself
+			dial = handshake.OneCluster(dial)
+		}
 		opts = append(opts, handshake.Dialer(dial))
 	}
 	if strings.HasPrefix(protocol, "SASL_") {

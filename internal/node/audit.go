@@ -39,7 +39,7 @@ func (p auditPeers) Watch() (controllers []trail.Controller, _ <-chan struct{}) 
 }
 
 func (p auditPeers) Send(ctx context.Context, to trail.Controller, lines []byte) error {
-	resp, err := p.peers.Controllers.Call(ctx, to.Address, "audit", &protocol.ReportAuditRequest{Lines: lines})
+	resp, err := p.peers.CheckedControllers.Call(ctx, to.Address, "audit", &protocol.ReportAuditRequest{Lines: lines})
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (n *Node) openMetadataLog(ctx context.Context) error {
 	n.metadata = &metadataLog{Quorum: q, space: space, closed: make(chan struct{})}
 	n.tasks.onStop(n.metadata.close)
 	n.controllers = &client.Client{
-		Quorum: q, NodeID: n.view.NodeID, Nodes: n.peers.Controllers, Timeout: n.view.Static.Duration("controller.socket.timeout.ms"),
+		Quorum: q, NodeID: n.view.NodeID, Nodes: n.peers.CheckedControllers, Timeout: n.view.Static.Duration("controller.socket.timeout.ms"),
 	}
 	return nil
 }

@@ -142,11 +142,11 @@ func newNode(o Options) *Node {
 	n.local = localapi.New(v, n.authorizer, n.certs, loggers, n.Audit())
 
 	connections := network.Options{View: v, Certificates: n.certs, Authenticator: n.authenticator, Listen: o.Listen, Dial: o.Dial}
-	n.peers = network.NewPeers(connections)
-	n.tasks.onStop(func() error { n.peers.Close(); return nil })
 	n.listeners = network.NewListeners(network.ListenerOptions{
 		Options: connections, Handler: router{n}, Authorizer: n.authorizer, Quotas: n.quotas, Registerer: o.Registerer, Loggers: loggers,
 	})
+	n.peers = network.NewPeers(connections, n.listeners)
+	n.tasks.onStop(func() error { n.peers.Close(); return nil })
 
 	n.dirs = logdirs.New(logdirs.Options{View: v, FS: o.FS, Registerer: o.Registerer, Logger: loggers.Named("storage"), OnFailure: n.dirFailed})
 	n.bootstrap = bootstrap.New(bootstrap.Options{

@@ -29,6 +29,9 @@ type ClientOptions struct {
 	// Login is how to log in; nil if the other end does not ask for it. It is called for each
 	// connection.
 	Login func() (sasl.Mechanism, error)
+	// Check is called for each connection after the authentication, and may send requests. An error
+	// ends the connection before it has carried any other request. It may be nil.
+	Check func(ctx context.Context, c *Client, address string) error
 	// MaxResponseBytes bounds the size of an answer; 0 stands for 256 MiB. Memory is allocated as
 	// the bytes arrive, not as they are announced.
 	MaxResponseBytes int
@@ -107,6 +110,15 @@ func Dial(ctx context.Context, address string, options ClientOptions) (*Client, 
 			return nil, &ConnectionError{address, fmt.Errorf("authenticate: %w", err)}
 		}
 	}
+	if options.Check != nil {
+		if err := options.Check(ctx, c, address); err != nil {
+			c.Close()
+			if broken, ok := errors.AsType[*ConnectionError](err); ok {
+				return nil, broken
+			}
+			return nil, &ConnectionError{address, err}
+		}
+	}
 	return c, nil
 }
 
@@ -132,7 +144,7 @@ func (c *Client) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	if err != nil {
 		return nil, err
 	}
-	if c.options.line { // a step of the authentication
+	if c.options.line { // a step of the authentication or the check
 		c.reader.Go(func() { c.readOne() })
 	}
 	return sent.Wait(ctx)

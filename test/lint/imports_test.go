@@ -52,7 +52,7 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
@@ -94,7 +94,7 @@ var mayImport = map[string]string{
 	"host/localapi": "audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
 	"host/logdirs": "capacity config host/view protocol storage storage/iosched storage/segment",
-	"host/network": "capacity config metadata host/logging host/security host/view protocol quota transport",
+	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
 	"node/status": "audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +

@@ -32,4 +32,10 @@ var networkMutants = []mutant{
 		new:    "_ = dial",
 		script: "restart-with-stale-names.txt",
 	},
+	{
+		name: "a node does not check the cluster id of another broker", file: "internal/host/network/peers.go",
+		old:    ", Check: p.checkBroker}",
+		new:    "}",
+		script: "address-of-another-cluster.txt",
+	},
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -19,41 +20,52 @@ import (
 
 // Peers is the one way in which a node reaches other nodes of its cluster. Many goroutines use it.
 type Peers struct {
-	// Controllers has the connections to controller listeners.
+	// Controllers has the connections to controller listeners for the requests that name their
+	// cluster, and for those of a node that does not know its cluster yet.
 	Controllers *transport.Nodes
+	// CheckedControllers has those for all other requests. They lead only to this node's cluster.
+	CheckedControllers *transport.Nodes
 
 	o         Options
 	view      *view.View
-	brokers   *transport.Nodes
-	anonymous *transport.Nodes // connections that do not authenticate; see WatchedAddress
+	listeners *Listeners
+	brokers   *transport.Nodes // they lead only to this node's cluster
+	watches   *transport.Nodes // connections that carry no request; see WatchedAddress
+	anonymous *transport.Nodes // the same, without authentication
 	lent      lentConns        // see ClientOptions
 }
 
 // interBrokerMechanism is the key that names the SASL mechanism between brokers.
 const interBrokerMechanism = "sasl.mechanism.inter.broker.protocol"
 
-// NewPeers returns the peers of a node. It connects to one when that is first needed.
-func NewPeers(o Options) *Peers {
+// NewPeers returns the peers of a node. It connects to one when that is first needed, which must
+// not be before the node's listeners are bound.
+func NewPeers(o Options, listeners *Listeners) *Peers {
 	c := o.View.Static
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{Timeout: c.Duration("socket.connection.setup.timeout.ms")}).DialContext
 	}
-	p := &Peers{o: o, view: o.View}
-	connect := func(listener string, login func() (kafka.Mechanism, error)) *transport.Nodes {
-		return transport.NewNodes(transport.ClientOptions{Dial: p.dialTo(listener, o.Dial), Login: login, ClientID: protocol.NodeClientID(o.View.NodeID)})
+	p := &Peers{o: o, view: o.View, listeners: listeners}
+	nodes := func(listener string, options transport.ClientOptions) *transport.Nodes {
+		options.Dial, options.ClientID = p.dialTo(listener), protocol.NodeClientID(o.View.NodeID)
+		return transport.NewNodes(options)
 	}
 	toBrokers, toControllers := c.InterBrokerListenerName(), c.ControllerListener()
-	p.brokers = connect(toBrokers, o.Authenticator.LoginAt(toBrokers, interBrokerMechanism))
-	p.Controllers = connect(toControllers, o.Authenticator.LoginAt(toControllers, "sasl.mechanism.controller.protocol"))
-	p.anonymous = connect(toControllers, nil)
+	atBrokers := o.Authenticator.LoginAt(toBrokers, interBrokerMechanism)
+	atControllers := o.Authenticator.LoginAt(toControllers, "sasl.mechanism.controller.protocol")
+	p.brokers = nodes(toBrokers, transport.ClientOptions{Login: atBrokers, Check: p.checkBroker})
+	p.watches = nodes(toBrokers, transport.ClientOptions{Login: atBrokers})
+	p.Controllers = nodes(toControllers, transport.ClientOptions{Login: atControllers})
+	p.CheckedControllers = nodes(toControllers, transport.ClientOptions{Login: atControllers, Check: p.checkController})
+	p.anonymous = nodes(toControllers, transport.ClientOptions{})
 	return p
 }
 
 // Close closes all connections.
 func (p *Peers) Close() {
-	p.anonymous.Close()
-	p.Controllers.Close()
-	p.brokers.Close()
+	for _, nodes := range []*transport.Nodes{p.anonymous, p.Controllers, p.CheckedControllers, p.watches, p.brokers} {
+		nodes.Close()
+	}
 	p.lent.close()
 }
 
@@ -70,6 +82,7 @@ func (p *Peers) Apply(delta *metadata.Delta) {
 		}
 		if nodes, address, ok := p.WatchedAddress(c.Old); ok {
 			nodes.Restarted(address)
+			p.brokers.Restarted(address)
 		}
 	}
 }
@@ -137,37 +150,43 @@ func (p *Peers) interBrokerAddress(other *metadata.Broker) (string, bool) {
 // another login than the controllers, and a watch needs none.
 func (p *Peers) WatchedAddress(br *metadata.Broker) (*transport.Nodes, string, bool) {
 	if address, ok := p.interBrokerAddress(br); ok || len(br.Endpoints) == 0 || p.view.Static.IsBroker() {
-		return p.brokers, address, ok
+		return p.watches, address, ok
 	}
-	e, nodes := br.Endpoints[0], p.brokers
+	e, nodes := br.Endpoints[0], p.watches
 	if e.SecurityProtocol != 0 {
 		nodes = p.anonymous
 	}
 	return nodes, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), true
 }
 
-// dialTo returns the function that connects to a listener of other nodes through dial. Its
-// connections are ready for requests, and it follows a node to a new address.
-func (p *Peers) dialTo(listener string, dial transport.DialFunc) transport.DialFunc {
-	dial = transport.Redialing(dial)
+// dialTo returns the function that connects to a listener of the cluster's nodes.
+func (p *Peers) dialTo(listener string) transport.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		keeper := p.o.Certificates.Keeper(listener)
-		if keeper == nil {
-			return dial(ctx, network, address)
-		}
-		ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("socket.connection.setup.timeout.ms"))
-		defer cancel()
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return keeper.Store().Connect(ctx, conn, address)
+		bound, _ := p.ownAddress(listener, address)
+		return p.connect(ctx, listener, p.o.Dial, network, address, cmp.Or(bound, address))
 	}
 }
 
-// Dial connects to a broker as brokers connect to one another.
+// connect returns a connection to target that is ready for requests. TLS verifies the host of the
+// advertised address. It follows a node to a new address.
+func (p *Peers) connect(ctx context.Context, listener string, dial transport.DialFunc, network, advertised, target string) (net.Conn, error) {
+	dial = transport.Redialing(dial)
+	keeper := p.o.Certificates.Keeper(listener)
+	if keeper == nil {
+		return dial(ctx, network, target)
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.view.Static.Duration("socket.connection.setup.timeout.ms"))
+	defer cancel()
+	conn, err := dial(ctx, network, target)
+	if err != nil {
+		return nil, err
+	}
+	return keeper.Store().Connect(ctx, conn, advertised)
+}
+
+// Dial connects a franz-go client to a broker of this cluster, as brokers connect to one another.
 func (p *Peers) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return p.dialTo(p.view.Static.InterBrokerListenerName(), p.o.Dial)(ctx, network, address)
+	return p.clientDialer(p.view.Static.InterBrokerListenerName(), p.o.Dial)(ctx, network, address)
 }
 
 // DialForeign connects to a broker of another cluster, without TLS. [Peers.Close] closes the
@@ -190,7 +209,7 @@ func (p *Peers) LogIn() (kafka.Mechanism, error) {
 // ClientOptions returns the options by which a franz-go client connects to a listener of the
 // brokers, and authenticates there, as this node does. [Peers.Close] closes its connections.
 func (p *Peers) ClientOptions(listener string) []kgo.Opt {
-	opts := []kgo.Opt{kgo.Dialer(p.dialTo(listener, p.lent.track(p.o.Dial)))}
+	opts := []kgo.Opt{kgo.Dialer(p.clientDialer(listener, p.lent.track(p.o.Dial)))}
 	if m := p.o.Authenticator.ClientMechanism(listener, interBrokerMechanism); m != nil {
 		opts = append(opts, kgo.SASL(m))
 	}

@@ -16,12 +16,15 @@ import (
 	"ottla/internal/protocol"
 )
 
+// A DialFunc opens a connection.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
 // Dialer is [kgo.Dialer] for a client that may reach other vendors' brokers. dial must include TLS,
 // if that is used.
 //
 // A private request to a broker that is not ottla fails without being sent, as if the broker lacked
 // the API. A connection that the broker throttles fails with a [*ThrottledError].
-func Dialer(dial func(ctx context.Context, network, address string) (net.Conn, error)) kgo.Opt {
+func Dialer(dial DialFunc) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {
@@ -97,24 +100,34 @@ func (c *conn) Read(b []byte) (n int, err error) {
 // readResponse returns the bytes that the client is to read. What cannot be decoded is left as it
 // is, for the client to report.
 func (c *conn) readResponse(req kmsg.Request) ([]byte, error) {
-	prefix := make([]byte, sizeBytes)
-	if _, err := io.ReadFull(c.Conn, prefix); err != nil {
-		return nil, err
+	frame, err := readFrame(c.Conn)
+	if err != nil || len(frame) == sizeBytes {
+		return frame, err
 	}
-	size := binary.BigEndian.Uint32(prefix)
-	if size > maxInspectedBytes {
-		return prefix, nil
-	}
-	frame := make([]byte, size)
-	if _, err := io.ReadFull(c.Conn, frame); err != nil {
-		return nil, err
-	}
+	frame = frame[sizeBytes:]
 	if req.Key() == kmsg.ApiVersions.Int16() {
 		frame = c.filterVersions(frame, req.GetVersion())
 	} else if isThrottled(frame, req) {
 		return nil, &ThrottledError{c.address}
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...), nil
+}
+
+// readFrame returns the next frame with its size. Of one that is too large it reads only the size.
+func readFrame(r io.Reader) ([]byte, error) {
+	prefix := make([]byte, sizeBytes)
+	if _, err := io.ReadFull(r, prefix); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(prefix)
+	if size > maxInspectedBytes {
+		return prefix, nil
+	}
+	frame := append(prefix, make([]byte, size)...)
+	if _, err := io.ReadFull(r, frame[sizeBytes:]); err != nil {
+		return nil, err
+	}
+	return frame, nil
 }
 
 // filterVersions returns an ApiVersions response without the private APIs, unless it is ottla's.

@@ -1,5 +1,5 @@
-// Package handshake reads what a broker says while a connection is set up: whether it is ottla, and
-// whether it throttles new connections.
+// Package handshake reads what a broker says while a connection is set up: whether it is ottla,
+// whether it belongs to the expected cluster, and whether it throttles new connections.
 //
 // Confluent's brokers have APIs of their own under the keys of ottla's private APIs. So a key in an
 // ApiVersions response does not say what a request with that key would do. [HasAPI] decides that,
@@ -54,7 +54,7 @@ var ErrForeignController = errors.New("it is another vendor's controller, which 
 // CheckController asks a controller for its APIs, and returns [ErrForeignController] or the error
 // of call. No release of ottla lists a private key on a controller listener. Nor does Apache Kafka,
 // which closes the connection on such a key.
-func CheckController(ctx context.Context, call func(context.Context, kmsg.Request) (kmsg.Response, error)) error {
+func CheckController(ctx context.Context, call Call) error {
 	resp, err := call(ctx, kmsg.NewPtrApiVersionsRequest())
 	if err == nil && len(privateOf(resp.(*kmsg.ApiVersionsResponse).ApiKeys)) > 0 {
 		return ErrForeignController

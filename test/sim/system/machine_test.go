@@ -201,7 +201,11 @@ func (m *machine) optionsLocked(p *process) ottlanode.Options {
 			if m.isKilled(p) {
 				return nil, errKilled
 			}
-			conn, err := dial(ctx, network, address)
+			dial, target := dial, address
+			if wrong, ok := m.cluster.net.misrouted.Load(address); ok && address != m.host+":9092" {
+				dial, target = m.cluster.net.tappedDialer(m.host, wrong.(misrouting).tap), wrong.(misrouting).to
+			}
+			conn, err := dial(ctx, network, target)
 			if err == nil && m.isKilled(p) {
 				return nil, errors.Join(errKilled, conn.Close())
 			}

@@ -153,6 +153,7 @@ var menu = []operation{
 	{"catalog", tableOp, 1, "node is for", drawCatalogFault, breakCatalog},
 
 	{"stop", faultOp, 5, "node for stagger", drawOutage, stop},
+	{"misroute", faultOp, 0, "node to for", nil, misroute},
 	{"roll", faultOp, 0, "delay within", nil, roll},
 	{"kill", faultOp, 6, "node for stagger ops", drawCrash, kill},
 	{"power", faultOp, 4, "node for stagger ops", drawCrash, cutPower},

@@ -29,6 +29,8 @@ type network struct {
 	stray *strayRequests // nil: each request arrives once
 	hosts []string       // of the nodes of all clusters; constant once these run
 
+	misrouted sync.Map // a misrouting by address
+
 	mu     sync.Mutex
 	cuts   map[link]int
 	delays map[link]time.Duration
