@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -101,12 +102,15 @@ func (a *app) restoreCluster(ctx context.Context, r *restore.Restorer, b *backup
 	for _, note := range plan.Notes {
 		a.note("%s", note)
 	}
+	a.noteReplaced(plan.Topics)
 	if r.Replicas < 0 {
 		a.noteFewReplicas(plan.Topics, brokers)
 	}
 	if plan.Complete() {
-		a.note("the cluster has all that is in the backup")
-		return restoredParts.show(a, plan.Counts)
+		if plan.Topics.Refused == nil {
+			a.note("the cluster has all that is in the backup")
+		}
+		return errors.Join(restoredParts.show(a, plan.Counts), plan.Topics.Refused)
 	}
 	agreed, err := a.confirm(fmt.Sprintf("restore the backup of cluster %s from %s", b.ClusterID, b.Time.Format(time.RFC3339)))
 	if err != nil || !agreed && !a.dryRun {
@@ -117,8 +121,8 @@ func (a *app) restoreCluster(ctx context.Context, r *restore.Restorer, b *backup
 	}
 	if !a.dryRun {
 		if err := plan.Apply(ctx); err != nil {
-			return err
+			return errors.Join(plan.Topics.Refused, err)
 		}
 	}
-	return restoredParts.show(a, plan.Counts)
+	return errors.Join(restoredParts.show(a, plan.Counts), plan.Topics.Refused)
 }

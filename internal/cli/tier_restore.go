@@ -184,6 +184,7 @@ func (a *app) confirmRestore(r *restore.Restorer, plan restore.Plan, brokers int
 	for _, p := range plan.Topics {
 		counts = append(counts, p.Result.Replicas)
 	}
+	a.noteReplaced(plan)
 	if r.Replicas < 0 {
 		a.noteFewReplicas(plan, brokers)
 	}
@@ -192,6 +193,15 @@ func (a *app) confirmRestore(r *restore.Restorer, plan restore.Plan, brokers int
 		replicas = fmt.Sprintf("%d to %s", least, replicas)
 	}
 	return a.confirm(fmt.Sprintf("restore %s from %s, with %s of each partition", humanize.Plural(len(plan.Topics), "topic"), r.URL, replicas))
+}
+
+// noteReplaced names the topics that the restore deletes.
+func (a *app) noteReplaced(plan restore.Plan) {
+	for _, p := range plan.Topics {
+		if p.Replaces {
+			a.note("topic %s was created again, perhaps by a client, and has never had a record: the restore replaces it", p.Result.Topic)
+		}
+	}
 }
 
 // noteFewReplicas names the topics that get fewer replicas than they had, or may have had.

@@ -230,7 +230,7 @@ func (r *Reader) topics(ctx context.Context) (topics []Topic, err error) {
 		}
 	}
 	for some := range slices.Chunk(names, admin.TopicsPerRequest) {
-		described, err := r.describeTopics(ctx, some)
+		described, err := r.DescribeTopics(ctx, some)
 		if err != nil {
 			return nil, err
 		}
@@ -239,7 +239,8 @@ func (r *Reader) topics(ctx context.Context) (topics []Topic, err error) {
 	return topics, nil
 }
 
-func (r *Reader) describeTopics(ctx context.Context, names []string) (topics []Topic, err error) {
+// DescribeTopics returns those of the named topics that exist, as a backup would have them.
+func (r *Reader) DescribeTopics(ctx context.Context, names []string) (topics []Topic, err error) {
 	m, err := r.admin.Metadata(kadm.WithAuthorizedOps(ctx), names...) // which bypasses the client's cache
 	if err != nil {
 		return nil, admin.Failed("describe topics", err, "", "")

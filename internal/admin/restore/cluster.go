@@ -21,7 +21,7 @@ type Count struct {
 // A ClusterPlan says what a cluster lacks of a backup.
 type ClusterPlan struct {
 	Counts []Count
-	Topics Plan     // those to create, with or without records; it has no omissions
+	Topics Plan     // those to create, with or without records; Refused has the [*LeftOutError]s
 	Notes  []string // on what is not restored, each a sentence without a full stop
 
 	steps      []func(context.Context) error // one for each of Counts
@@ -57,8 +57,9 @@ type step struct {
 // topics are created without records. r.Topics must be empty. note receives remarks during
 // [ClusterPlan.Apply], each a sentence without a full stop.
 //
-// A restore only adds: a topic, setting, offset, quota or user that exists stays as it is. So an
-// interrupted restore can be run again, even after clients have returned.
+// A restore only adds: a topic, setting, offset, quota or user that exists stays as it is, except
+// for an empty topic that has a lost one's name. So an interrupted restore can be run again, even
+// after clients have returned. The caller must report the plan's Topics.Refused as a failure.
 func (r *Restorer) PlanCluster(ctx context.Context, b *backup.Backup, skip []backup.Part, note func(string)) (*ClusterPlan, error) {
 	c := &clusterRestore{r, b, backup.NewReader(r.Client, r.Timeout), admin.New(r.Client, r.Timeout), new(ClusterPlan), note, map[string]string{}}
 	// The users come last: no client can log in before its offsets, quotas and ACLs are in place.

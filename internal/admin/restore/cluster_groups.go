@@ -27,12 +27,17 @@ func (c *clusterRestore) planGroups(ctx context.Context) (step, error) {
 	for _, t := range c.backup.Topics {
 		partitions[t.Name] = len(t.LeaderEpochs)
 	}
+	replaced := map[string]bool{}
+	for _, p := range c.plan.Topics.Topics {
+		replaced[p.Result.Topic] = p.Replaces
+	}
 	var missing []backup.Group
 	for _, g := range c.backup.Groups {
 		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o backup.Offset) bool {
 			return int(o.Partition) >= partitions[o.Topic] // its topic was deleted during the backup
 		})
-		if _, exists := listed[g.Name]; exists {
+		// The offsets in a topic that is replaced are deleted with it.
+		if _, exists := listed[g.Name]; exists && !slices.ContainsFunc(g.Offsets, func(o backup.Offset) bool { return replaced[o.Topic] }) {
 			if g.Offsets, err = c.missingOffsets(ctx, g); err != nil {
 				return step{}, err
 			}

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/backup"
@@ -18,12 +17,11 @@ import (
 // planTopics plans the topics of the backup and of the store. One that has segments in the store
 // gets its id and its records back. Any other is created empty.
 func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
-	cluster, err := kadm.NewClient(c.Client).Metadata(ctx)
+	stored, cluster, err := c.list(ctx)
 	if err != nil {
-		return step{}, admin.Failed("list topics", err, "", "")
+		return step{}, err
 	}
-	stored, err := c.storedTopics(ctx)
-	if err != nil {
+	if stored, err = c.storedTopics(stored); err != nil {
 		return step{}, err
 	}
 	topics, err := c.reader.WithoutRegistryTopic(ctx, c.backup.Topics)
@@ -40,6 +38,11 @@ func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
 	var s step
 	var errs []error
 	add := func(p TopicPlan, err error) {
+		if leftOut, ok := errors.AsType[*LeftOutError](err); ok {
+			leftOut.WithoutRecords = p.id.IsZero()
+			c.plan.Topics.Refused = errors.Join(c.plan.Topics.Refused, err)
+			return
+		}
 		c.plan.Topics.Topics, errs = append(c.plan.Topics.Topics, p), append(errs, err)
 		s.restored++
 	}
@@ -49,28 +52,27 @@ func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
 			settings = settingsOf(saved[t.Topic])
 		}
 		delete(saved, t.Topic)
-		existing, exists := cluster.Topics[t.Topic]
-		if !exists {
-			add(c.planStored(ctx, &t, settings, len(cluster.Brokers)))
-			continue
-		}
-		s.existing++
-		if admin.ID(existing.ID) != t.TopicID.String() {
-			c.notef("topic %s was created anew, perhaps by a client, so its records are not restored: to get them, delete it and restore again", t.Topic)
+		if cluster.has(t.Topic, t.TopicID.String()) {
+			s.existing++
+		} else {
+			add(c.planStored(ctx, &t, settings, cluster))
 		}
 	}
-	empty := 0
+	present, err := c.presentTopics(ctx, saved, cluster)
+	if err != nil {
+		return step{}, err
+	}
+	withRecords := s.restored
 	for _, t := range topics {
 		switch _, left := saved[t.Name]; {
 		case !left:
-		case cluster.Topics.Has(t.Name):
+		case present[t.Name]:
 			s.existing++
 		default:
-			add(c.validate(ctx, c.newTopicPlan(t.Name, settingsOf(t), len(cluster.Brokers))))
-			empty++
+			add(c.validate(ctx, c.newTopicPlan(t.Name, settingsOf(t), cluster.brokers), cluster))
 		}
 	}
-	if empty > 0 {
+	if empty := s.restored - withRecords; empty > 0 {
 		c.notef("%s no records to restore, and will be empty", humanize.PluralOf(empty, "topic has", "topics have"))
 	}
 	s.apply = func(ctx context.Context) error {
@@ -82,19 +84,38 @@ func (c *clusterRestore) planTopics(ctx context.Context) (step, error) {
 	return s, errors.Join(errs...)
 }
 
+// presentTopics returns which of some topics without stored records the cluster has. A restore
+// gives those new ids, so it goes by their shape. One that a client has created has fewer
+// partitions than the saved one, or no settings of its own.
+func (c *clusterRestore) presentTopics(ctx context.Context, saved map[string]backup.Topic, cluster *namesakes) (map[string]bool, error) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(saved)), func(name string) bool { return !cluster.topics.Has(name) })
+	present := map[string]bool{}
+	for some := range slices.Chunk(names, admin.TopicsPerRequest) {
+		described, err := c.reader.DescribeTopics(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range described {
+			want := saved[t.Name]
+			if t.Configs[sizeLimit] == "0" { // an interrupted replacement has set it
+				delete(t.Configs, sizeLimit)
+			}
+			hasShape := len(t.LeaderEpochs) >= len(want.LeaderEpochs) && (len(t.Configs) > 0 || len(want.Configs) == 0)
+			present[t.Name] = hasShape || cluster.has(t.Name, want.ID)
+		}
+	}
+	return present, nil
+}
+
 func settingsOf(t backup.Topic) tiered.TopicSettings {
 	return tiered.TopicSettings{Partitions: len(t.LeaderEpochs), Replicas: t.Replicas, Config: t.Configs}
 }
 
 // storedTopics returns the topics of the store that are in the backup, or were written after it.
 // The others had been deleted, and only await the end of their grace time.
-func (c *clusterRestore) storedTopics(ctx context.Context) ([]tiered.StoredTopic, error) {
+func (c *clusterRestore) storedTopics(stored []tiered.StoredTopic) ([]tiered.StoredTopic, error) {
 	if c.Store == nil {
 		return nil, nil
-	}
-	stored, err := tiered.StoredTopics(ctx, c.Store)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.URL, err)
 	}
 	saved := map[string]bool{}
 	for _, t := range c.backup.Topics {
@@ -112,7 +133,7 @@ func (c *clusterRestore) storedTopics(ctx context.Context) ([]tiered.StoredTopic
 		}
 		return deleted
 	})
-	chosen, incomplete, err := c.choose(stored, nil)
+	chosen, incomplete, err := c.choose(stored, new(namesakes))
 	for _, o := range incomplete {
 		c.notef("topic %s: %s incomplete in the store, and skipped", o.Topic, humanize.PluralOf(o.Unfinished, "segment is", "segments are"))
 	}

@@ -24,6 +24,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/uuid"
+	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"
 	"ottla/internal/tiered"
@@ -96,6 +97,8 @@ type TopicPlan struct {
 	// Unless [Restorer].Replicas is set, the topic gets as many replicas, but at most one for each
 	// broker. See also [admin.InheritedFactor]. For 0 it gets default.replication.factor.
 	StoredReplicas int
+	// Replaces says that the cluster has another topic of this name, which has never had a record.
+	Replaces bool
 
 	id      uuid.UUID // zero for a topic that is created without records
 	request kmsg.CreateTopicsRequestTopic
@@ -104,7 +107,7 @@ type TopicPlan struct {
 // An Omission is stored data that is not restored.
 type Omission struct {
 	Topic      string
-	Exists     bool // the cluster has a topic of this name, which stays as it is
+	Exists     bool // the cluster has this topic, or a mirror's copy of it
 	Unfinished int  // otherwise, the number of segments that are incomplete in the store
 }
 
@@ -116,22 +119,18 @@ func (e *NotStoredError) Error() string { return fmt.Sprintf("%s has no topic %s
 // Plan lists the store, and has the cluster validate the creation of each topic. It changes
 // nothing. It returns a [*NotStoredError] if the store lacks one of r.Topics.
 func (r *Restorer) Plan(ctx context.Context) (Plan, error) {
-	stored, err := tiered.StoredTopics(ctx, r.Store)
+	stored, cluster, err := r.list(ctx)
 	if err != nil {
-		return Plan{}, fmt.Errorf("%s: %w", r.URL, err)
+		return Plan{}, err
 	}
-	cluster, err := kadm.NewClient(r.Client).Metadata(ctx)
-	if err != nil {
-		return Plan{}, admin.Failed("list topics", err, "", "")
-	}
-	chosen, omitted, err := r.choose(stored, cluster.Topics)
+	chosen, omitted, err := r.choose(stored, cluster)
 	if err != nil {
 		return Plan{}, err
 	}
 	plan := Plan{Omitted: omitted}
 	var errs []error
 	for i := range chosen {
-		p, err := r.planStored(ctx, &chosen[i], tiered.TopicSettings{}, len(cluster.Brokers))
+		p, err := r.planStored(ctx, &chosen[i], tiered.TopicSettings{}, cluster)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -140,6 +139,17 @@ func (r *Restorer) Plan(ctx context.Context) (Plan, error) {
 	}
 	plan.Refused = errors.Join(errs...)
 	return plan, nil
+}
+
+// list returns the topics of the store, if there is one, and those of the cluster.
+func (r *Restorer) list(ctx context.Context) (stored []tiered.StoredTopic, cluster *namesakes, err error) {
+	if r.Store != nil {
+		if stored, err = tiered.StoredTopics(ctx, r.Store); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", r.URL, err)
+		}
+	}
+	cluster, err = r.listNamesakes(ctx, stored)
+	return stored, cluster, err
 }
 
 // Apply creates the topics of a plan, and waits until their leaders have read the store, or ctx
@@ -157,9 +167,9 @@ func (r *Restorer) Apply(ctx context.Context, plan Plan) (restored []Topic, err 
 	return restored, errors.Join(errs...)
 }
 
-// choose returns the stored topics that are requested and do not exist. Of several that had the
-// same name, it takes the one that was written last.
-func (r *Restorer) choose(stored []tiered.StoredTopic, existing kadm.TopicDetails) (chosen []tiered.StoredTopic, omitted []Omission, err error) {
+// choose returns the stored topics that are requested, and that the cluster lacks. Of several that
+// had the same name, it takes the one that was written last.
+func (r *Restorer) choose(stored []tiered.StoredTopic, cluster *namesakes) (chosen []tiered.StoredTopic, omitted []Omission, err error) {
 	newest := map[string]tiered.StoredTopic{}
 	for _, t := range stored {
 		if t.Segments > 0 && t.Newest.After(newest[t.Topic].Newest) {
@@ -174,7 +184,7 @@ func (r *Restorer) choose(stored []tiered.StoredTopic, existing kadm.TopicDetail
 	for _, name := range slices.Sorted(maps.Keys(newest)) {
 		switch {
 		case len(r.Topics) > 0 && !slices.Contains(r.Topics, name):
-		case existing.Has(name):
+		case cluster.has(name, newest[name].TopicID.String()):
 			omitted = append(omitted, Omission{Topic: name, Exists: true})
 		default:
 			if n := newest[name].Unfinished; n > 0 {
@@ -189,7 +199,7 @@ func (r *Restorer) choose(stored []tiered.StoredTopic, existing kadm.TopicDetail
 // planStored reads the stored settings of a topic, and has the cluster validate its creation. saved
 // is what a backup says of the topic, if anything. It fills in what the store lacks: the store
 // follows each change, and a backup may be days old.
-func (r *Restorer) planStored(ctx context.Context, stored *tiered.StoredTopic, saved tiered.TopicSettings, brokers int) (TopicPlan, error) {
+func (r *Restorer) planStored(ctx context.Context, stored *tiered.StoredTopic, saved tiered.TopicSettings, cluster *namesakes) (TopicPlan, error) {
 	settings, epoch, err := stored.Restorable(ctx, r.Store)
 	if err != nil {
 		return TopicPlan{}, fmt.Errorf("restore topic %s: %w", stored.Topic, err)
@@ -200,10 +210,10 @@ func (r *Restorer) planStored(ctx context.Context, stored *tiered.StoredTopic, s
 		maps.Copy(settings.Config, saved.Config)
 	}
 	settings.Config["remote.storage.enable"] = "true"
-	p := r.newTopicPlan(stored.Topic, settings, brokers)
+	p := r.newTopicPlan(stored.Topic, settings, cluster.brokers)
 	p.id, p.Result.Bytes, p.Result.UpTo = stored.TopicID, stored.Bytes, stored.Newest
 	protocol.SetRestored(&p.request, stored.TopicID, epoch)
-	return r.validate(ctx, p)
+	return r.validate(ctx, p, cluster)
 }
 
 // newTopicPlan returns the plan of a topic without records, with the overrides of r.
@@ -221,9 +231,27 @@ func (r *Restorer) newTopicPlan(name string, settings tiered.TopicSettings, brok
 	}
 }
 
-// validate has the cluster check the creation of a topic, and adds its replication factor to p.
-func (r *Restorer) validate(ctx context.Context, p TopicPlan) (TopicPlan, error) {
-	if r.Replicas == -1 && p.StoredReplicas > 0 {
+// validate has the cluster check the creation of a topic, and adds its replication factor to p. It
+// returns a [*LeftOutError] if another topic has the name, and cannot be replaced.
+func (r *Restorer) validate(ctx context.Context, p TopicPlan, cluster *namesakes) (TopicPlan, error) {
+	existing, err := cluster.toReplace(ctx, p.Result.Topic)
+	if err != nil {
+		return p, err
+	}
+	inherits := r.Replicas == -1 && p.StoredReplicas > 0
+	if p.Replaces = existing != nil; p.Replaces {
+		// The cluster would only say that the name is taken. But a client has most likely created
+		// the namesake with the default factor, so that stands in for the cluster's answer.
+		byDefault := admin.FewestReplicas(*existing)
+		if inherits && int(p.request.ReplicationFactor) < min(byDefault, metadata.SafeReplicas) {
+			p.request.ReplicationFactor = -1
+		}
+		if p.Result.Replicas = int(p.request.ReplicationFactor); p.Result.Replicas < 0 {
+			p.Result.Replicas = byDefault
+		}
+		return p, nil
+	}
+	if inherits {
 		p.request.ReplicationFactor, _ = admin.InheritedFactor(ctx, r.Client, p.request)
 	}
 	would, err := r.create(ctx, p.request, true)
@@ -249,7 +277,12 @@ func (r *Restorer) create(ctx context.Context, t kmsg.CreateTopicsRequestTopic, 
 
 // restore makes a topic with the id that it had. Its leaders do the rest.
 func (r *Restorer) restore(ctx context.Context, p *TopicPlan) (records int64, err error) {
-	made, err := r.create(ctx, p.request, false)
+	var made kmsg.CreateTopicsResponseTopic
+	if p.Replaces {
+		made, err = r.replace(ctx, p.request)
+	} else {
+		made, err = r.create(ctx, p.request, false)
+	}
 	if err != nil || p.id.IsZero() {
 		return 0, err
 	}

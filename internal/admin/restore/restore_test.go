@@ -12,8 +12,8 @@ import (
 	"ottla/internal/tiered"
 )
 
-// TestChoose: a name stands for its newest topic with a complete segment, and an existing topic is
-// never replaced.
+// TestChoose: a name stands for its newest topic with a complete segment, and a topic that the
+// cluster has is not restored again.
 func TestChoose(t *testing.T) {
 	stored := []tiered.StoredTopic{
 		{Topic: "recreated", TopicID: uuid.UUID{1}, Segments: 9, Newest: time.Unix(1, 0)},
@@ -22,7 +22,7 @@ func TestChoose(t *testing.T) {
 		{Topic: "existing", TopicID: uuid.UUID{4}, Segments: 1, Newest: time.Unix(1, 0)},
 		{Topic: "incomplete", TopicID: uuid.UUID{5}, Unfinished: 1, Newest: time.Unix(1, 0)},
 	}
-	existing := kadm.TopicDetails{"existing": {Topic: "existing"}}
+	existing := &namesakes{topics: kadm.TopicDetails{"existing": {Topic: "existing", ID: kadm.TopicID{4}}}}
 
 	chosen, omitted, err := new(Restorer).choose(stored, existing)
 	if err != nil || len(chosen) != 1 || chosen[0].TopicID != (uuid.UUID{2}) {
