@@ -17,15 +17,15 @@ import (
 // feeds, because its size stands before it or its form tells where it ends.
 var oneLine = regexp.MustCompile(`^(%[a-z](\{(hex|base64|base64raw|ascii)\})?|%%|[^%{}\\\n]|\\[tr])+(\\n|\n)$`)
 
-// NewLines returns a reader of text with one record a line. Empty lines and trailing blanks are
-// dropped. format is that of kgo.NewRecordReader, or empty if the line is the value. A format
-// that is not one line, or that has a CR of its own, is read as by [NewRaw].
+// NewLines returns a reader of text with one record a line, which loses only its line ending and a
+// byte order mark. format is that of kgo.NewRecordReader, or empty if the line is the value. A
+// format that is not one line, or that has a CR of its own, is read as by [NewRaw].
 func NewLines(in io.Reader, format string, o Options) (Reader, error) {
 	if format != "" && (!oneLine.MatchString(format) || strings.Contains(format, `\r`) || strings.Contains(format, "\r")) {
 		return NewRaw(in, format, o)
 	}
 	parser, err := newLineParser(format)
-	return &textLines{o: o, lines: textfile.NewLines(o.Name, in), parser: parser}, err
+	return &textLines{lines: textfile.NewLines(o.Name, in), parser: parser, skipsEmpty: o.EncodesValue && !o.Tombstone}, err
 }
 
 // NewRaw returns a reader that changes no byte. Without a format, each LF ends a value.
@@ -33,7 +33,7 @@ func NewRaw(in io.Reader, format string, o Options) (Reader, error) {
 	buffered := bufio.NewReaderSize(in, 64<<10)
 	if format != "" && !oneLine.MatchString(format) {
 		reader, err := kgo.NewRecordReader(buffered, format)
-		return &formatted{name: o.Name, reader: reader}, err
+		return &formatted{name: o.Name, format: format, reader: reader}, err
 	}
 	parser, err := newLineParser(format)
 	return &rawLines{name: o.Name, in: buffered, parser: parser}, err
@@ -42,13 +42,27 @@ func NewRaw(in io.Reader, format string, o Options) (Reader, error) {
 // formatted reads records that need not be lines.
 type formatted struct {
 	name   string
+	format string
 	reader *kgo.RecordReader
 	number int // of the last record
 }
 
 func (f *formatted) ReadRecord() (*kgo.Record, error) {
 	f.number++
-	return f.reader.ReadRecord()
+	return readFormatted(f.reader, f.format)
+}
+
+// valueVerb matches the formats that read a value.
+var valueVerb = regexp.MustCompile(`^(%[^v]|[^%])*%v`)
+
+// readFormatted reads a record. franz-go returns an empty value as null, which would delete its key
+// from a compacted topic. Only --tombstone asks for that.
+func readFormatted(reader *kgo.RecordReader, format string) (*kgo.Record, error) {
+	r, err := reader.ReadRecord()
+	if err == nil && r.Value == nil && valueVerb.MatchString(format) {
+		r.Value = []byte{}
+	}
+	return r, err
 }
 
 func (f *formatted) Errorf(format string, args ...any) error {
@@ -56,10 +70,9 @@ func (f *formatted) Errorf(format string, args ...any) error {
 }
 
 type textLines struct {
-	o      Options
-	lines  *textfile.Lines
-	parser lineParser
-	noted  bool
+	lines      *textfile.Lines
+	parser     lineParser
+	skipsEmpty bool // the lines are JSON to be encoded, so an empty one is no record
 }
 
 func (t *textLines) ReadRecord() (*kgo.Record, error) {
@@ -71,32 +84,19 @@ func (t *textLines) ReadRecord() (*kgo.Record, error) {
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, t.lines.Errorf("a NUL byte is not text; -i raw writes bytes unchanged")
 		}
-		end := len(bytes.TrimRight(line, textfile.Blanks))
-		if end == 0 && (!t.o.Tombstone || t.parser.format != "") {
-			t.noteDropped()
+		if len(line) == 0 && t.skipsEmpty {
 			continue
 		}
-		// The format may need some of the blanks: with '%k %v\n', "k " is a key without a value.
-		for last := min(len(line), end+len(t.parser.format)); end <= last; end++ {
-			if r, ok := t.parser.parse(line[:end:end]); ok {
-				if end < len(line) {
-					t.noteDropped()
-				}
-				return r, nil
-			}
+		if r, ok := t.parser.parse(line); ok {
+			return r, nil
 		}
-		return nil, t.lines.Errorf("%s", t.parser.mismatch())
+		if len(line) > 0 { // an empty line has none of the format's fields, so it is no record
+			return nil, t.lines.Errorf("%s", t.parser.mismatch())
+		}
 	}
 }
 
 func (t *textLines) Errorf(format string, args ...any) error { return t.lines.Errorf(format, args...) }
-
-func (t *textLines) noteDropped() {
-	if !t.noted {
-		t.noted = true
-		t.o.note("empty lines and trailing spaces are skipped, first on line %d; -i raw keeps them", t.lines.Number())
-	}
-}
 
 type rawLines struct {
 	name   string
@@ -141,7 +141,7 @@ func (p lineParser) parse(line []byte) (*kgo.Record, bool) {
 		return &kgo.Record{Value: line}, true
 	}
 	p.reader.SetReader(bytes.NewReader(append(line, '\n')))
-	r, err := p.reader.ReadRecord()
+	r, err := readFormatted(p.reader, p.format)
 	return r, err == nil
 }
 

@@ -24,7 +24,7 @@ type Reader interface {
 // Options are the settings of all readers. The error messages name the flags of `ottla produce`.
 type Options struct {
 	Name          string // of the input, for errors
-	Tombstone     bool   // an empty line, or a record without a value, is meant as a tombstone
+	Tombstone     bool   // an empty or missing value is meant as a tombstone
 	NeedPartition bool   // every record must name its partition
 
 	// EncodesKey and EncodesValue say that the caller encodes that part by a schema, so it wants

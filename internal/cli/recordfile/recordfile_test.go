@@ -54,18 +54,20 @@ func TestLines(t *testing.T) {
 		format, in, want string
 		raw, tombstone   bool
 	}{
-		{in: "\ufeff a \r\n\r\nb\rc", want: "null=< a> | null=<b> | null=<c> | EOF"},
+		{in: "\ufeff a \r\n\r\nb\rc", want: "null=< a > | null=<> | null=<b> | null=<c> | EOF"},
+		{in: "2\tBob\t\n\t\t\n", want: "null=<2\tBob\t> | null=<\t\t> | EOF"},
 		{in: "\xff\xfeo\x00\r\x00\n\x00", want: "null=<o> | EOF"},
 		{in: "caf\xe9\n", want: "null=<caf\xe9> | EOF"},
 		{in: "a\n\x00\x01\n", want: "null=<a> | in: line 2: a NUL byte is not text; -i raw"},
 		{in: "\r\n", tombstone: true, want: "null=<> | EOF"},
 		{in: "\xff\xfe\x00 \r\n\nb", raw: true, want: "null=<\xff\xfe\x00 \r> | null=<> | null=<b> | EOF"},
 		{format: `%k %v\n`, in: "k1 v 1\nk2 v2", want: "<k1>=<v 1> | <k2>=<v2> | EOF"},
-		{format: `%k %v\n`, in: "k1   \r\n", want: "<k1>=null | EOF"},
+		{format: `%k %v\n`, in: "k1   \r\n\nk2 \n", want: "<k1>=<  > | <k2>=<> | EOF"},
+		{format: `%k\n`, in: "k\n", want: "<k>=null | EOF"},
 		{format: `%k %v\n`, in: "k1 v \r\n", raw: true, want: "<k1>=<v \r> | EOF"},
 		{format: `%k %v\n`, in: "k1 v1\nnokey\nk2 v2\n", want: `<k1>=<v1> | in: line 2: the line does not match -f '%k %v\n'`},
 		{format: "%k\t%v\n", in: "k\tv\nnokey\n", raw: true, want: "<k>=<v> | in: line 2: the line does not match -f '%k\t%v\\n'"},
-		{format: `%k{hex},%v\n`, in: "\ufeff61,\r\n", want: "<a>=null | EOF"},
+		{format: `%k{hex},%v\n`, in: "\ufeff61,\r\n", want: "<a>=<> | EOF"},
 		{format: `%k,%v\r\n`, in: "k,v\r\n", want: "<k>=<v> | EOF"},
 		{format: `%V{ascii} %v\n`, in: "4 a\r\nb\n", want: "null=<a\r\nb> | EOF"},
 		{format: `%V{ascii} %v\n`, in: "9 a\n", want: "unexpected EOF"},
@@ -85,9 +87,7 @@ func TestLines(t *testing.T) {
 func TestAssumptionsAreNotedOnce(t *testing.T) {
 	var notes []string
 	o := Options{Note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
-	lines, _ := NewLines(strings.NewReader("a\r\nb \n\n"), "", o)
 	for want, r := range map[string]Reader{
-		"first on line 2":           lines,
 		"its first row is a record": NewCSV(strings.NewReader("1,a\n2,b\n"), CSVOptions{}, o),
 		"the header is on line 2":   NewCSV(strings.NewReader("Title\nkey,value\n1,a\n"), CSVOptions{}, o),
 		"--tombstone":               NewCSV(strings.NewReader("key,value\n1,\n2,\n"), CSVOptions{}, o),
