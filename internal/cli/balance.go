@@ -95,7 +95,7 @@ func (a *app) balanceStatus() *cobra.Command {
 					return err
 				}
 				if watch && a.Terminal {
-					_, _ = a.out.WriteString("\x1b[H\x1b[2J") // cursor home, erase; an error is met at the flush
+					a.clearScreen()
 				}
 				if err := a.showBalance(is); err != nil || !watch {
 					return err

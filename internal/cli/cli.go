@@ -12,8 +12,8 @@
 //   - The result goes to stdout, everything else to stderr.
 //   - -o json prints the result as JSON, and --schema the schema of that.
 //   - An error is one line with Kafka's name for it and a next step.
-//   - Text for people has no control characters: output.go quotes them. A suggested command is
-//     built by [quote.Command].
+//   - Text for people has no control characters: output.go quotes them. On a terminal, screen.go
+//     quotes those of records, JSON and files too. A suggested command is built by [quote.Command].
 //   - The exit code tells the kind of error: see [ExitUsage] and its neighbours.
 package cli
 
@@ -42,11 +42,12 @@ import (
 
 // IO is what a command gets from the process that runs it.
 type IO struct {
-	Args     []string // without the program's name
-	Env      []string // as os.Environ gives it
-	In       io.Reader
-	Out, Err io.Writer
-	Terminal bool // In and Out are a person's terminal
+	Args          []string // without the program's name
+	Env           []string // as os.Environ gives it
+	In            io.Reader
+	Out, Err      io.Writer
+	Terminal      bool // In and Out are a person's terminal
+	OutIsTerminal bool // Out is a terminal, whatever In is
 }
 
 // Main runs the command line of this process and returns its exit code.
@@ -54,9 +55,10 @@ func Main() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
+	outIsTerminal := term.IsTerminal(int(os.Stdout.Fd()))
 	return Run(ctx, IO{
 		Args: os.Args[1:], Env: os.Environ(), In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
-		Terminal: term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd())),
+		Terminal: term.IsTerminal(int(os.Stdin.Fd())) && outIsTerminal, OutIsTerminal: outIsTerminal,
 	})
 }
 
@@ -69,7 +71,7 @@ func Run(ctx context.Context, world IO) int {
 	a.addVersionFlag(root)
 	root.SetArgs(world.Args)
 	err := root.ExecuteContext(ctx)
-	if flushed := a.out.Flush(); err == nil && flushed != nil && !errno.Is(flushed, syscall.EPIPE) {
+	if flushed := a.endOutput(); err == nil && flushed != nil && !errno.Is(flushed, syscall.EPIPE) {
 		err = fmt.Errorf("write to stdout: %w", flushed)
 	}
 	if err == nil || errno.Is(err, syscall.EPIPE) { // the reader is gone, such as `| head`
@@ -88,8 +90,9 @@ func Run(ctx context.Context, world IO) int {
 // app is what the commands of one run share.
 type app struct {
 	IO
-	out *bufio.Writer // over IO.Out; flushed at the end, and by followers after each burst
-	err io.Writer
+	out    *bufio.Writer // over IO.Out; flushed at the end, and by followers after each burst
+	err    io.Writer
+	screen *screen // between out and IO.Out; nil unless that is a terminal
 
 	client   *clientconfig.Config // nil until clientConfig has loaded it
 	warnOnce sync.Once            // for the warnings about client
@@ -116,7 +119,13 @@ type app struct {
 }
 
 func newApp(world IO) *app {
-	return &app{IO: world, out: bufio.NewWriterSize(world.Out, 64<<10), err: world.Err}
+	a, out := &app{IO: world, err: world.Err}, world.Out
+	if world.OutIsTerminal {
+		a.screen = &screen{terminal: out}
+		out = a.screen
+	}
+	a.out = bufio.NewWriterSize(out, 64<<10)
+	return a
 }
 
 // env returns a variable of the environment, or "".

@@ -156,7 +156,7 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 			}
 		}
 		if f.watch && a.Terminal {
-			_, _ = a.out.WriteString("\x1b[H\x1b[2J") // cursor home, erase; an error is met at the flush
+			a.clearScreen()
 		}
 		if err := a.showGroups(details, f.members); err != nil || !f.watch {
 			return errors.Join(err, tooFarBehind(details, f), incomplete)
