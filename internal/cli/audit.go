@@ -84,6 +84,9 @@ func (f auditFlags) parse(now time.Time) (_ audit.Filter, err error) {
 		return time.UnixMilli(ms)
 	}
 	f.filter.Since, f.filter.Until = moment(f.since), moment(f.until)
+	if err == nil && f.until != "" && f.filter.Until.Before(f.filter.Since) {
+		err = usagef("audit: --until %s is before --since %s", f.until, f.since)
+	}
 	return f.filter, err
 }
 

@@ -129,12 +129,12 @@ func TestStartRules(t *testing.T) {
 		"start": 10, "earliest": 10, "end": 100, "latest": 100, "42": 42, "5": 10, "1000": 100,
 		"-10": 90, "-1000": 10, "+5": 15, "@1h": 77,
 	} {
-		rule, err := parseOffset("--offset", text, now)
+		rule, err := parseOffset("--offset", text, parseTime, now)
 		if got := rule.From(10, 100, 77); err != nil || got != want {
 			t.Errorf("--offset %s: %d, %v, want %d", text, got, err, want)
 		}
 	}
-	if rule, err := parseOffset("--offset", "@1h", now); err != nil || rule.N != now.UnixMilli()-3_600_000 {
+	if rule, err := parseOffset("--offset", "@1h", parseTime, now); err != nil || rule.N != now.UnixMilli()-3_600_000 {
 		t.Errorf("@1h: %+v, %v", rule, err)
 	}
 }

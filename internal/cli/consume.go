@@ -1,22 +1,16 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/schema/serde"
 )
@@ -52,9 +46,9 @@ func (a *app) consume() *cobra.Command {
 			f.StringSliceVar(&c.topics, "topic", nil, "topics, as an alternative to the arguments")
 			f.BoolVarP(&c.regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.Int64VarP(&c.number, "number", "n", 0, "stop after this many records")
-			f.BoolVarP(&c.toEnd, "end", "e", false, "stop at each partition's current end offset")
+			f.BoolVarP(&c.toEnd, "end", "e", false, "stop at each partition's current end offset, or at its first open transaction")
 			f.StringVarP(&c.format, "format", "f", "%v\\n", "output format: %t topic, %p partition, %o offset, %k key, %v value, %d time, %h{%k=%v } headers, …; as in rpk")
-			f.StringVar(&c.offset, "offset", "start", "start offset: start, end, `N`, -N (before the end), +N (after the start), @TIME")
+			f.StringVar(&c.offset, "offset", "start", "start offset: start, end, `N`, -N (before the end), +N (after the start), @TIME such as @2h, @03:10 or @2026-01-02T03:10")
 			f.StringVar(&c.until, "until", "", "stop before this offset or time, at the current end at the latest: `N`, -N, +N or @TIME, as for --offset")
 			f.StringVar(&c.search, "search", "", "only records with this `text` in the key, the value or a header")
 			f.BoolVarP(&c.ignoreCase, "ignore-case", "i", false, "with --search, ignore the case of letters")
@@ -64,7 +58,7 @@ func (a *app) consume() *cobra.Command {
 			f.StringVar(&c.queue, "queue", "", "consume as a member of this share `group`: each record goes to one member, and is accepted once it is printed")
 			f.StringVar(&c.registry, "registry", "", "`URL` of another schema registry than the cluster's, to decode Avro, Protobuf and JSON Schema records")
 			f.StringVar(&c.decode, "decode", "auto", "`when` the cluster's registry decodes a record: auto if its schema belongs to the topic, always, or never")
-			f.BoolVar(&c.committed, "read-committed", false, "skip records of open and aborted transactions")
+			f.BoolVar(&c.committed, "read-committed", false, "skip records of open and aborted transactions; the default, unless a client property sets isolation.level")
 		},
 		run: func(ctx context.Context, args []string) error {
 			c.topics = append(args, c.topics...)
@@ -91,6 +85,9 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 	if c.queue != "" {
 		return errors.Join(a.consumeQueue(ctx, c, start, printer), printer.end())
 	}
+	if c.committed, err = a.readsCommitted(c.committed); err != nil {
+		return err
+	}
 	opts := []kgo.Opt{kgo.KeepControlRecords()}
 	if c.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -103,7 +100,7 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 		return err
 	}
 	defer client.Close()
-	plan, err := a.awaitPlan(ctx, kadm.NewClient(client), c, start)
+	plan, err := a.awaitPlan(ctx, client, c, start)
 	if err != nil {
 		return err
 	}
@@ -119,101 +116,26 @@ func (a *app) runConsume(ctx context.Context, c consumeFlags) error {
 	}
 	if len(assigned) > 0 {
 		client.AddConsumePartitions(assigned)
-		err = a.follow(ctx, client, newReading(c, client, plan, printer), nil)
 	}
-	return errors.Join(err, printer.end())
+	return errors.Join(a.follow(ctx, client, newReading(c, client, plan, printer), nil), printer.end())
 }
 
 // parseRange returns --offset, and sets c.stop from --until, which implies --end.
 func (c *consumeFlags) parseRange(now time.Time) (admin.StartRule, error) {
-	start, err := parseOffset("--offset", c.offset, now)
+	read := parseTime
+	if c.group != "" { // the range decides which offsets are committed
+		read = parseTimeOfChange
+	}
+	start, err := parseOffset("--offset", c.offset, read, now)
 	if err != nil || !c.set.Changed("until") {
 		return start, err
 	}
-	stop, err := parseOffset("--until", c.until, now)
+	stop, err := parseOffset("--until", c.until, read, now)
 	if err == nil && stop.Kind == start.Kind && stop.N < start.N {
 		err = usagef("consume: --until %s is before --offset %s", c.until, c.offset)
 	}
 	c.stop, c.toEnd = &stop, true
 	return start, err
-}
-
-// A readRange is what to read of a partition: from its first offset up to, but not including,
-// --until or the end that the partition had when the command began.
-type readRange struct{ from, to int64 }
-
-func topicsOf(plan map[topicpartition.ByName]readRange) []string {
-	topics := kadm.TopicsSet{}
-	for tp := range plan {
-		topics.Add(tp.Topic, tp.Partition)
-	}
-	return topics.Topics()
-}
-
-// awaitPlan is planConsume, tried again while partitions have no leader that answers.
-func (a *app) awaitPlan(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
-	var o admin.Outage
-	for tries := 1; ; tries++ {
-		plan, err := a.planConsume(ctx, adm, c, start)
-		if err == nil || !o.Tolerates(err, a.retryTimeout()) {
-			return plan, err
-		}
-		if tries == 1 {
-			a.note("%s; retrying for %s", err, a.retryTimeout())
-		}
-		if sleep.For(ctx, retryPause) != nil {
-			return plan, err
-		}
-	}
-}
-
-func (a *app) planConsume(ctx context.Context, adm *kadm.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
-	topics, err := a.matchTopics(ctx, adm, c.topics, c.regex, false)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.Topic)
-	}
-	if len(names) == 0 {
-		hint := "no topic matches; see: ottla topic list"
-		if !c.regex && slices.ContainsFunc(c.topics, func(pattern string) bool { return strings.Contains(pattern, ".*") }) {
-			hint = "no topic matches the glob; -r treats it as a regular expression"
-		}
-		return nil, admin.Failed("topic "+strings.Join(c.topics, ", "), kerr.UnknownTopicOrPartition, "", hint)
-	}
-	at, err := admin.FindLandmarks(ctx, adm, names, start)
-	if err != nil {
-		return nil, err
-	}
-	stop, stops := cmp.Or(c.stop, &admin.StartRule{Kind: "end"}), kadm.ListedOffsets{}
-	if stop.Kind == "time" {
-		if stops, err = adm.ListOffsetsAfterMilli(ctx, stop.N, names...); err != nil {
-			return nil, admin.Failed("find offsets of "+strings.Join(names, ", "), err, "", "")
-		}
-	}
-	plan := map[topicpartition.ByName]readRange{}
-	var bad error
-	at.End.Each(func(end kadm.ListedOffset) {
-		if len(c.partitions) > 0 && !slices.Contains(c.partitions, end.Partition) {
-			return
-		}
-		first, _ := at.Start.Lookup(end.Topic, end.Partition)
-		later, _ := at.After.Lookup(end.Topic, end.Partition)
-		last, _ := stops.Lookup(end.Topic, end.Partition)
-		if err := errors.Join(end.Err, first.Err, later.Err, last.Err); err != nil {
-			bad = admin.Failed(fmt.Sprintf("find offsets of %s-%d", end.Topic, end.Partition), err, "", "")
-			return
-		}
-		plan[topicpartition.ByName{Topic: end.Topic, Partition: end.Partition}] = readRange{
-			start.From(first.Offset, end.Offset, later.Offset), stop.From(first.Offset, end.Offset, last.Offset),
-		}
-	})
-	if bad == nil && len(plan) == 0 {
-		bad = usagef("consume: %s has no such partition", strings.Join(names, ", "))
-	}
-	return plan, bad
 }
 
 // A reading is how far `consume` has come.
@@ -276,25 +198,37 @@ func (a *app) follow(ctx context.Context, client *kgo.Client, r *reading, m *mem
 		if err := outages.check(fetches, r.group, a.retryTimeout()); err != nil {
 			return err
 		}
-		for iter := fetches.RecordIter(); !iter.Done(); {
-			record := iter.Next()
-			enough, err := r.take(ctx, record)
-			if err != nil {
-				return err
-			}
-			if r.isBeyond(record) { // it is not printed, so a group must not commit it
-				client.PauseFetchPartitions(map[string][]int32{record.Topic: {record.Partition}})
-				continue
-			}
-			if m.read(client, record); enough {
-				return nil
-			}
+		printed, enough, err := r.takeAll(ctx, client, fetches)
+		if err == nil {
+			err = a.out.Flush()
 		}
-		if err := a.out.Flush(); err != nil {
+		if err != nil {
 			return err
 		}
+		m.written(client, printed) // only now: a group must not commit what a failed write has lost
+		if enough {
+			return nil
+		}
 	}
+	a.noteOpenTransactions(r.plan)
 	return nil
+}
+
+// takeAll prints the records of a poll until --number is reached, and reports whether it is. It
+// returns the records and markers within the range that it has passed.
+func (r *reading) takeAll(ctx context.Context, client *kgo.Client, fetches kgo.Fetches) (taken []*kgo.Record, enough bool, err error) {
+	for iter := fetches.RecordIter(); !iter.Done() && !enough; {
+		record := iter.Next()
+		if enough, err = r.take(ctx, record); err != nil {
+			return nil, false, err
+		}
+		if r.isBeyond(record) {
+			client.PauseFetchPartitions(map[string][]int32{record.Topic: {record.Partition}})
+		} else {
+			taken = append(taken, record)
+		}
+	}
+	return taken, enough, nil
 }
 
 // outages are those of the partitions that are read.

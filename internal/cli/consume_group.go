@@ -26,18 +26,19 @@ type member struct {
 }
 
 // consumeInGroup reads from the offsets that the group committed, and commits those of the records
-// that it has printed.
+// that it has written out.
 func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.StartRule, opts []kgo.Opt, out recordPrinter) error {
-	reset, err := c.groupStart(start)
+	first, err := c.groupStart(start)
 	if err != nil {
 		return err
 	}
-	adm, err := a.admin(ctx)
+	planner, err := a.dial(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	plan, err := a.awaitPlan(ctx, adm, c, start)
+	defer planner.Close()
+	adm := a.adminOf(planner)
+	plan, err := a.awaitPlan(ctx, planner, c, start)
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,9 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 	}
 	m := new(member)
 	m.mu.assigned = map[topicpartition.ByName]bool{}
-	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topicsOf(plan)...), kgo.ConsumeResetOffset(reset),
+	// If retention has passed a committed offset, --offset end would skip the records that are left.
+	opts = append(opts, kgo.ConsumeStartOffset(first), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topicsOf(plan)...),
 		kgo.AutoCommitMarks(), kgo.OnPartitionsAssigned(m.given), kgo.OnPartitionsRevoked(m.taken), kgo.OnPartitionsLost(m.lost))...)
 	if err != nil {
 		return err
@@ -61,13 +64,16 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 	err = a.follow(ctx, client, newReading(c, client, plan, out), m)
 	committing, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout) // also after Ctrl-C
 	defer cancel()
-	return errors.Join(err, a.out.Flush(), admin.Failed("commit offsets of group "+c.group, client.CommitMarkedOffsets(committing), "", ""))
+	return errors.Join(err, admin.Failed("commit offsets of group "+c.group, client.CommitMarkedOffsets(committing), "", ""))
 }
 
 // groupStart returns where to begin in partitions for which the group has committed nothing.
 func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 	if len(c.partitions) > 0 {
 		return kgo.Offset{}, usagef("consume: --partition cannot be combined with --group, because the group assigns the partitions")
+	}
+	if c.key != "" || c.search != "" {
+		return kgo.Offset{}, usagef("consume: --key and --search cannot be combined with --group, because the group would commit the records that they hide; search without --group")
 	}
 	switch {
 	case start.Kind == "start" && start.N == 0:
@@ -153,9 +159,9 @@ func (m *member) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
 	return fetches
 }
 
-// read marks a record as read, for the next commit.
-func (m *member) read(client *kgo.Client, record *kgo.Record) {
+// written marks records for the next commit. They must have left the process.
+func (m *member) written(client *kgo.Client, records []*kgo.Record) {
 	if m != nil {
-		client.MarkCommitRecords(record)
+		client.MarkCommitRecords(records...)
 	}
 }

@@ -18,12 +18,13 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.Star
 	if err := c.checkQueue(); err != nil {
 		return err
 	}
-	adm, err := a.admin(ctx)
+	planner, err := a.dial(ctx)
 	if err != nil {
 		return err
 	}
-	defer adm.Close()
-	plan, err := a.awaitPlan(ctx, adm, c, start)
+	defer planner.Close()
+	adm := a.adminOf(planner)
+	plan, err := a.awaitPlan(ctx, planner, c, start)
 	if err != nil {
 		return err
 	}

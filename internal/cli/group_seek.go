@@ -63,7 +63,7 @@ func (s *seekFlags) add(f *pflag.FlagSet) {
 	f.Int64Var(&s.toOffset, "to-offset", 0, "reset to this offset, in every partition")
 	f.Int64Var(&s.shiftBy, "shift-by", 0, "shift the committed offset by this many `records`; a negative number rewinds")
 	f.StringVar(&s.byDuration, "by-duration", "", "reset to this `duration` before now: 2h, 7d, or PT2H as in Kafka")
-	f.StringVar(&s.toDatetime, "to-datetime", "", "reset to the first record at or after this `timestamp`, such as 2026-01-02T15:04:05.000; UTC unless it has a time zone")
+	f.StringVar(&s.toDatetime, "to-datetime", "", "reset to the first record at or after this `time`, such as 2026-01-02T15:04Z; it needs a zone unless the local one is UTC")
 	f.StringVar(&s.fromFile, "from-file", "", "reset to the offsets in a CSV `file` (- for stdin): topic,partition,offset on each line, as --export prints them")
 }
 
@@ -88,7 +88,7 @@ func (s *seekFlags) goal(now time.Time, stdin io.Reader) (admin.SeekGoal, error)
 		ms, err := parseSpan(s.byDuration)
 		return admin.SeekGoal{Rule: admin.StartRule{Kind: "time", N: max(now.UnixMilli()-ms, 0)}}, err
 	case s.toDatetime != "":
-		ms, err := parseTime(s.toDatetime, now.UTC())
+		ms, err := parseTimeOfChange(s.toDatetime, now)
 		return admin.SeekGoal{Rule: admin.StartRule{Kind: "time", N: ms}}, err
 	}
 	file, err := readSeekFile(s.fromFile, stdin)

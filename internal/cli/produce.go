@@ -98,7 +98,7 @@ func (a *app) produce() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&p.topic, "topic", "", "the topic, as an alternative to the argument")
 			f.StringVarP(&p.format, "format", "f", "", "input format: %k key, %v value, …; as in rpk")
-			f.StringVarP(&p.input, "input", "i", "lines", "input type: lines, jsonl, csv, or raw for lines whose bytes stay unchanged")
+			f.StringVarP(&p.input, "input", "i", "lines", "input type: lines, jsonl, csv, or raw for lines that may have any byte but LF")
 			f.StringVar(&p.csv.KeyColumn, "key-column", "", "with -i csv: `name` of the key column (default key)")
 			f.StringVar(&p.csv.ValueColumn, "value-column", "", "with -i csv: `name` of the value column (default value); other columns are then ignored")
 			f.BoolVar(&p.csv.NoHeader, "no-header", false, "with -i csv: the first row is a record, and the columns are key and value")
@@ -168,12 +168,27 @@ func (p *produceFlags) complete(r *kgo.Record) error {
 		if !ok {
 			return usagef("-H %s: write name=value", h)
 		}
-		if name == protocol.DeliverAtHeader {
-			if _, ok := protocol.ParseDeliverAt(value); !ok {
-				return usagef("-H %s: write a time, such as 2030-01-31T08:00:00Z, or milliseconds since 1970", h)
-			}
-		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	}
+	return nil
+}
+
+// resolveDeliverAt writes the time of the header that delays a record in a form that brokers read.
+// It must have a date, since the other forms of a time lie in the past.
+func (p *produceFlags) resolveDeliverAt(now time.Time) error {
+	for i, h := range p.headers {
+		text, delays := strings.CutPrefix(h, protocol.DeliverAtHeader+"=")
+		if _, asIs := protocol.ParseDeliverAt(text); !delays || asIs {
+			continue
+		}
+		if w, ok := parseWrittenTime(text, now); !ok || !w.hasDate {
+			return usagef("-H %s: write a time, such as 2030-01-31T08:00:00Z, or milliseconds since 1970", h)
+		}
+		ms, err := parseTimeOfChange(text, now)
+		if err != nil {
+			return err
+		}
+		p.headers[i] = protocol.DeliverAtHeader + "=" + time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)
 	}
 	return nil
 }
@@ -181,6 +196,9 @@ func (p *produceFlags) complete(r *kgo.Record) error {
 func (a *app) runProduce(ctx context.Context, p produceFlags) error {
 	source, err := p.reader(a.In, a.note)
 	if err != nil {
+		return err
+	}
+	if err := p.resolveDeliverAt(time.Now()); err != nil {
 		return err
 	}
 	opts, err := p.options()

@@ -9,7 +9,7 @@ import (
 )
 
 // parseOffset parses the value of a flag such as --offset.
-func parseOffset(flag, text string, now time.Time) (admin.StartRule, error) {
+func parseOffset(flag, text string, read timeParser, now time.Time) (admin.StartRule, error) {
 	bad := usagef("%s %s: write start, end, 42, -10, +10, @2h or @2026-12-24%s", flag, text, offsetHabit(text))
 	switch {
 	case text == "start" || text == "earliest":
@@ -17,7 +17,7 @@ func parseOffset(flag, text string, now time.Time) (admin.StartRule, error) {
 	case text == "end" || text == "latest":
 		return admin.StartRule{Kind: "end"}, nil
 	case strings.HasPrefix(text, "@"):
-		ms, err := parseTime(text[1:], now)
+		ms, err := read(text[1:], now)
 		return admin.StartRule{Kind: "time", N: ms}, err
 	}
 	n, err := strconv.ParseInt(text, 10, 64)

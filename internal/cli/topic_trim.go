@@ -40,7 +40,7 @@ func (a *app) topicTrim() *cobra.Command {
 		args:    cobra.MaximumNArgs(1), complete: a.completeTopics, result: []admin.Trimmed{},
 		flags: func(f *pflag.FlagSet) {
 			f.Int64Var(&at, "offset", -1, "first offset to keep")
-			f.StringVar(&before, "before", "", "delete records older than a `time` such as 7d (ago) or 2006-01-02T15:04:05Z")
+			f.StringVar(&before, "before", "", "delete records older than a `time` such as 7d (ago) or 2026-01-02T15:04Z; it needs a zone unless the local one is UTC")
 			f.BoolVar(&all, "all", false, "delete every record")
 			f.Int32SliceVarP(&partitions, "partition", "p", nil, "only these partitions")
 			f.StringVar(&file, "from-file", "", "take partitions and offsets from a JSON `file` of kafka-delete-records.sh")
@@ -72,7 +72,7 @@ func (a *app) topicTrim() *cobra.Command {
 				keep = admin.StartRule{Kind: "at", N: at}
 			} else if before != "" {
 				keep.Kind = "time"
-				if keep.N, err = parseTime(before, time.Now()); err != nil {
+				if keep.N, err = parseTimeOfChange(before, time.Now()); err != nil {
 					return err
 				}
 			}

@@ -232,6 +232,9 @@ func (c *Config) Public() map[string]string {
 	return public
 }
 
+// Get returns the value of a property, or "".
+func (c *Config) Get(key string) string { return c.values[key] }
+
 // Has reports whether the user set the property with this Java name.
 func (c *Config) Has(key string) bool { return c.values[key] != "" }
 
