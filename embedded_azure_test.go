@@ -27,6 +27,20 @@ func TestAzureIsNotLinked(t *testing.T) {
 	}
 }
 
+// A node links no cloud's SDK by itself, so the tests of its packages build without one.
+func TestNodeLinksNoCloud(t *testing.T) {
+	t.Parallel()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "ottla/internal/node", "ottla/internal/console").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, library := range []string{"github.com/aws", "github.com/minio", "github.com/Azure"} {
+		if strings.Contains(string(out), library) {
+			t.Errorf("a node links %s", library)
+		}
+	}
+}
+
 func TestEmbeddedRefusesAzure(t *testing.T) {
 	t.Setenv("AZURE_STORAGE_KEY", "dGVzdA==")
 	b, err := ottla.Start(t.Context(), ottla.Config{Properties: map[string]string{

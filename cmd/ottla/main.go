@@ -15,7 +15,7 @@ import (
 )
 
 func main() {
-	objstore.RegisterAzure(azure.Open)
+	objstore.Register("azblob", azure.Open)
 	table.Register(writer.New)
 	os.Exit(cli.Main())
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/auth/mskiam"
 	"ottla/internal/protocol/handshake"
 )
 
@@ -98,7 +97,7 @@ func whyNotPortable(key, value string) string {
 		return "must begin with https:// or http://: a broker reads no file for a client, and has to renew its token"
 	case isTokenKey(key) && reference.MatchString(value): // config.Parse would resolve it
 		return "contains ${…}, which a broker does not resolve for a client: give the value, or put such a secret into the option clientSecret of sasl.jaas.config"
-	case key == mskiam.ProfileOption:
+	case key == mskProfileOption:
 		return "names a profile, which a broker does not read for a client: remove it to use the brokers' own AWS credentials, or name a role by awsRoleArn"
 	}
 	return ""

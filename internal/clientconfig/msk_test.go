@@ -24,7 +24,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"ottla/internal/auth/mskiam"
 )
+
+func init() { RegisterMSK(mskiam.LogIn) }
 
 const (
 	mskHost   = "b-1.us-east-1.abc123.c2.kafka.eu-west-1.amazonaws.com" // of a cluster named us-east-1

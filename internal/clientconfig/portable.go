@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"ottla/internal/auth/certs"
-	"ottla/internal/auth/mskiam"
 	"ottla/internal/auth/oidc"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/base/textfile"
@@ -133,7 +132,7 @@ func loginModule(mechanism string, options map[string]string) string {
 		class = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	case sasl.OAUTHBEARER:
 		class = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-	case mskiam.Mechanism:
+	case mskMechanism:
 		class = "software.amazon.msk.auth.iam.IAMLoginModule"
 	}
 	words := []string{class, "required"}

@@ -10,7 +10,6 @@ import (
 	kafka "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"ottla/internal/auth/mskiam"
 	"ottla/internal/auth/oidc"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
@@ -84,7 +83,7 @@ func (c *Config) moduleOfLoginFile() (config.LoginModule, error) {
 // mechanism returns how to authenticate.
 func (c *Config) mechanism() (kafka.Mechanism, error) {
 	name := strings.ToUpper(c.values["sasl.mechanism"])
-	if name != "" && !slices.Contains([]string{sasl.PLAIN, sasl.SCRAMSHA256, sasl.SCRAMSHA512, sasl.OAUTHBEARER, mskiam.Mechanism}, name) {
+	if name != "" && !slices.Contains([]string{sasl.PLAIN, sasl.SCRAMSHA256, sasl.SCRAMSHA512, sasl.OAUTHBEARER, mskMechanism}, name) {
 		return nil, c.invalid("sasl.mechanism", errors.New("ottla does not support this mechanism; "+chooseMechanism))
 	}
 	options, err := c.loginOptions()
@@ -94,10 +93,8 @@ func (c *Config) mechanism() (kafka.Mechanism, error) {
 	user, password := options["username"], options["password"]
 	token := scram.Auth{User: user, Pass: password, IsToken: strings.EqualFold(options["tokenauth"], "true")} // KIP-48
 	switch {
-	case name == mskiam.Mechanism:
-		return mskiam.LogIn(options), nil
-	case name == sasl.OAUTHBEARER && c.values["sasl.login.callback.handler.class"] == mskiam.TokenHandler:
-		return mskiam.LogInByToken(options), nil
+	case name == mskMechanism, name == sasl.OAUTHBEARER && c.values["sasl.login.callback.handler.class"] == mskTokenHandler:
+		return mskMechanismFor(name, options)
 	case name == sasl.OAUTHBEARER:
 		return c.oauthMechanism(options)
 	case user == "":

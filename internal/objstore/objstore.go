@@ -62,10 +62,11 @@ type Object struct {
 // Open returns the store that a URL names. It does not ask the store for anything yet.
 //
 //   - s3://bucket/prefix is Amazon S3, or a compatible service at the parameter endpoint.
-//   - azblob://container/prefix is Azure Blob Storage, after [RegisterAzure].
+//   - azblob://container/prefix is Azure Blob Storage.
 //   - file:///path is a directory, such as a network file system that all brokers have.
 //
-// docs/reference/object-stores.md lists the parameters and the sources of credentials.
+// The first two need [Register]. docs/reference/object-stores.md lists the parameters and the
+// sources of credentials.
 func Open(address string) (Store, error) {
 	if login.MatchString(address) {
 		return nil, errors.New("the URL of the object store has a password, and is shown to others: put the keys into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -78,13 +79,12 @@ func Open(address string) (Store, error) {
 		return nil, fmt.Errorf("%q is not a valid object store URL: %w", address, errors.Unwrap(err))
 	}
 	switch u.Scheme {
-	case "s3":
-		return openS3(u)
-	case "azblob":
-		if openAzure == nil {
-			return nil, fmt.Errorf("%q: an embedded broker has no Azure Blob Storage client: run the ottla binary, or use s3:// or file:///", address)
+	case "s3", "azblob":
+		open := clients[u.Scheme]
+		if open == nil {
+			return nil, fmt.Errorf("%q: this program has no client for %s://: run the ottla binary, or use another kind of store", address, u.Scheme)
 		}
-		return openAzure(u)
+		return open(u)
 	case "file":
 		if u.Host != "" || !strings.HasPrefix(u.Path, "/") {
 			return nil, fmt.Errorf("%q: a directory is given with three slashes, as file:///var/lib/cold", address)
@@ -101,9 +101,10 @@ var login = regexp.MustCompile(`^s3://(.*endpoint=)?[^/?]*(:|%3[Aa])[^?&]*(@|%40
 // azureSecret matches a password, an account key or a SAS token's signature in an azblob URL.
 var azureSecret = regexp.MustCompile(`(?i)^azblob://.*(@|%40|(key|sig)(=|%3D))`)
 
-// openAzure is nil in programs that do not link Microsoft's libraries.
-var openAzure func(*url.URL) (Store, error)
+// clients open the stores of clouds, by the scheme of their URLs.
+var clients = map[string]func(*url.URL) (Store, error){}
 
-// RegisterAzure makes [Open] pass azblob URLs to open. Only the ottla command calls it, so programs
-// that embed a broker do not link Microsoft's libraries. It must not run concurrently with Open.
-func RegisterAzure(open func(*url.URL) (Store, error)) { openAzure = open }
+// Register makes [Open] pass the URLs of a scheme to open. So a package links a cloud's SDK only if
+// it imports that client. Package ottla registers S3, and only the command registers Azure.
+// Register must not run concurrently with Open.
+func Register(scheme string, open func(*url.URL) (Store, error)) { clients[scheme] = open }

@@ -4,14 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
@@ -21,7 +17,6 @@ import (
 func TestAcceptance(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { stores.Acceptance(t, objstore.NewDirectory(vfs.NewMem(), "/cold")) })
 	t.Run("directory", func(t *testing.T) { stores.Acceptance(t, open(t, "file://"+filepath.ToSlash(t.TempDir())+"/")) })
-	t.Run("s3", func(t *testing.T) { stores.Acceptance(t, startS3(t, nil).open(t, "")) })
 }
 
 func open(t *testing.T, address string) objstore.Store {
@@ -137,14 +132,6 @@ func TestOpenRefuses(t *testing.T) {
 		"/var/lib/cold":               "names no object store",
 		"gs://bucket":                 "names no object store",
 		"file://var/cold":             "three slashes",
-		"s3:///prefix":                "names no bucket",
-		"s3://cold?endpoint=ftp://":   "the endpoint is",
-		"s3://cold?style=virtual":     "host or path",
-		"s3://cold?accesskey=1":       "there is no parameter accesskey",
-		"s3://cold?endpoint=store/v1": "the endpoint has the path /v1",
-		"s3://cold?multipart=no":      "true or false",
-		"s3://cold?sse=":              "AES256 or aws:kms",
-		"s3://cold?sse-kms-key-id=1":  "needs sse=aws:kms",
 		"azblob://cold?sv=1&sig=hush": "has a secret",
 		"s3://co ld":                  "is not a valid object store URL",
 	} {
@@ -160,29 +147,6 @@ func TestOpenRefusesCredentials(t *testing.T) {
 		if _, err := objstore.Open(address); err == nil || !strings.Contains(err.Error(), "AWS_ACCESS_KEY_ID") || strings.Contains(err.Error(), "id:hu") {
 			t.Errorf("%s: %v", address, err)
 		}
-	}
-}
-
-// A service that stops in the middle of an answer, and keeps the connection, holds nobody for ever.
-func TestAnswerStalls(t *testing.T) {
-	isolate(t)
-	objstore.SetMaxSilence(t, 200*time.Millisecond)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Length", "10")
-		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
-		_, _ = io.WriteString(w, "half")
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
-	}))
-	defer server.Close()
-	s, err := objstore.Open("s3://cold?region=us-east-1&endpoint=" + url.QueryEscape(server.URL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	if _, err := get(ctx, s, "a", 0, 10); err == nil || ctx.Err() != nil {
-		t.Errorf("the error is %v", err)
 	}
 }
 

@@ -15,9 +15,13 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/audit"
+	"ottla/internal/objstore"
+	"ottla/internal/objstore/s3"
 	"ottla/internal/protocol"
 	"ottla/test/testnode"
 )
+
+func init() { objstore.Register("s3", s3.Open) }
 
 // notAudited has the APIs by which no administrator changes anything, by the reason. APIs that are
 // named Describe… or List… need no line.

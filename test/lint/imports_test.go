@@ -56,7 +56,7 @@ var mayImport = map[string]string{
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
-	"clientconfig":        "auth/certs auth/mskiam auth/oidc auth/sasl config protocol/handshake",
+	"clientconfig":        "auth/certs auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables policy protocol protocol/handshake table",
 	"cli/localcluster":    "config",
@@ -101,14 +101,14 @@ var mayImport = map[string]string{
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",
-	"objstore":              "auth/awsconfig objstore/transfer",
+	"objstore/s3":           "auth/awsconfig objstore objstore/transfer",
 	"objstore/azure":        "objstore objstore/transfer",
 	"observe/alerts":        "observe/health",
 	"observe/checklist":     "auth auth/acl auth/sasl config observe/health policy",
 	"observe/usage":         "protocol/records",
 	"observe/clientmetrics": "config record",
 	"observe/health":        "protocol",
-	"ottla":                 "config console console/sso node host/security",
+	"ottla":                 "auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
 	"policy":                "config metadata protocol/records",
 	"protocol/coordinators": "protocol/records",
 	"protocol/handshake":    "protocol",

@@ -12,11 +12,13 @@ import (
 
 	"ottla/internal/objstore"
 	"ottla/internal/objstore/azure"
+	"ottla/internal/objstore/s3"
 	"ottla/test/testenv"
 )
 
 func TestMain(m *testing.M) {
-	objstore.RegisterAzure(azure.Open)
+	objstore.Register("s3", s3.Open)
+	objstore.Register("azblob", azure.Open)
 	m.Run()
 }
 

@@ -21,28 +21,26 @@ import (
 )
 
 const (
-	// Mechanism is the value of sasl.mechanism for [LogIn].
-	Mechanism = "AWS_MSK_IAM"
-	// TokenHandler is the value of sasl.login.callback.handler.class for [LogInByToken].
-	TokenHandler = "software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"
-	// ProfileOption is the option of the login module that names a profile in ~/.aws.
-	ProfileOption = "awsProfileName"
-)
-
-const (
 	userAgent = "ottla"
 	// credentialsTimeout limits the wait for STS, a metadata service or a credential process.
 	credentialsTimeout = 20 * time.Second
 )
 
-// LogIn returns the mechanism AWS_MSK_IAM. It looks for credentials when it is first used, and is
-// safe for concurrent use. It takes over the options.
-func LogIn(options map[string]string) sasl.Mechanism { return signedHost{&identity{options: options}} }
+// LogIn returns the mechanism OAUTHBEARER, with a presigned URL as its token, or else AWS_MSK_IAM.
+// It looks for credentials when it is first used, and is safe for concurrent use. It takes over the
+// options.
+func LogIn(mechanism string, options map[string]string) sasl.Mechanism {
+	id := &identity{options: options}
+	if byToken := (signedURL{id}); mechanism == byToken.Name() {
+		return byToken
+	}
+	return signedHost{id}
+}
 
 type signedHost struct{ *identity }
 
 // Name implements [sasl.Mechanism].
-func (signedHost) Name() string { return Mechanism }
+func (signedHost) Name() string { return "AWS_MSK_IAM" }
 
 // Authenticate implements [sasl.Mechanism].
 func (m signedHost) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
@@ -94,7 +92,7 @@ func (id *identity) retrieve(ctx context.Context) (keys aws.Credentials, region 
 // the client would get other rights than were asked for.
 func (id *identity) load(ctx context.Context) (awsconfig.Config, error) {
 	o := id.options
-	config, err := awsconfig.Load(ctx, o[ProfileOption])
+	config, err := awsconfig.Load(ctx, o["awsProfileName"])
 	if err != nil || o["awsRoleArn"] == "" {
 		return config, err
 	}

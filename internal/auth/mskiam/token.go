@@ -17,11 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
-// LogInByToken is like [LogIn], but returns OAUTHBEARER with a presigned URL as its token.
-func LogInByToken(options map[string]string) sasl.Mechanism {
-	return signedURL{&identity{options: options}}
-}
-
 type signedURL struct{ *identity }
 
 // Name implements [sasl.Mechanism].

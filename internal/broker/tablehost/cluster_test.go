@@ -19,11 +19,14 @@ import (
 	"ottla/internal/errcode"
 	"ottla/internal/node"
 	"ottla/internal/objstore"
+	"ottla/internal/objstore/s3"
 	"ottla/internal/protocol"
 	"ottla/internal/table"
 	"ottla/internal/transport/memnet"
 	"ottla/test/testnode"
 )
+
+func init() { objstore.Register("s3", s3.Open) }
 
 // A cluster runs in a bubble. Its first node is the controller.
 type cluster struct {

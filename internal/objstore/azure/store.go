@@ -1,5 +1,5 @@
 // Package azure is an [objstore.Store] in a container of Azure Blob Storage. Objects are block
-// blobs. Of the product only the ottla command imports it; see [objstore.RegisterAzure].
+// blobs. Of the product only the ottla command imports it; see [objstore.Register].
 package azure
 
 import (

@@ -1,4 +1,4 @@
-package objstore
+package s3
 
 import (
 	"errors"
@@ -10,8 +10,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 )
 
-// s3Options are the contents of an s3 URL. A zero field was not given.
-type s3Options struct {
+// options are the contents of an s3 URL. A zero field was not given.
+type options struct {
 	bucket     string
 	prefix     string // empty, or ends in a slash
 	endpoint   *url.URL
@@ -21,7 +21,7 @@ type s3Options struct {
 	encryption encrypt.ServerSide
 }
 
-func parseS3URL(u *url.URL) (o s3Options, err error) {
+func parseURL(u *url.URL) (o options, err error) {
 	o.bucket = u.Host
 	if o.prefix = strings.Trim(u.Path, "/"); o.prefix != "" {
 		o.prefix += "/"
@@ -30,7 +30,7 @@ func parseS3URL(u *url.URL) (o s3Options, err error) {
 	for key := range query {
 		switch value := query.Get(key); key {
 		case "endpoint":
-			if o.endpoint, err = parseS3Endpoint(value, o.bucket); err != nil {
+			if o.endpoint, err = parseEndpoint(value, o.bucket); err != nil {
 				return o, err
 			}
 		case "region":
@@ -60,9 +60,9 @@ func parseS3URL(u *url.URL) (o s3Options, err error) {
 	return o, nil
 }
 
-// parseS3Endpoint parses the address of a service. minio-go cannot send requests below a path, so
+// parseEndpoint parses the address of a service. minio-go cannot send requests below a path, so
 // the only path allowed is the bucket's own.
-func parseS3Endpoint(address, bucket string) (*url.URL, error) {
+func parseEndpoint(address, bucket string) (*url.URL, error) {
 	if !strings.Contains(address, "://") {
 		address = "https://" + address
 	}

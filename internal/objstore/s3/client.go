@@ -1,4 +1,4 @@
-package objstore
+package s3
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ var maxSilence = transfer.MaxSilence
 
 // connect returns the store's client, which the first successful call creates. A mistake in the AWS
 // configuration therefore fails requests until it is corrected, but does not stop the broker.
-func (s *s3Store) connect(ctx context.Context) (*minio.Core, error) {
+func (s *bucketStore) connect(ctx context.Context) (*minio.Core, error) {
 	if client := s.client.Load(); client != nil {
 		return client, nil
 	}
@@ -62,12 +62,12 @@ func (s *s3Store) connect(ctx context.Context) (*minio.Core, error) {
 	return s.client.Load(), nil
 }
 
-func (s *s3Store) resolveEndpoint(config awsconfig.Config) (*url.URL, error) {
+func (s *bucketStore) resolveEndpoint(config awsconfig.Config) (*url.URL, error) {
 	switch region := cmp.Or(s.region, config.Region); {
 	case s.endpoint != nil:
 		return s.endpoint, nil
 	case config.S3Endpoint != "":
-		endpoint, err := parseS3Endpoint(config.S3Endpoint, s.bucket)
+		endpoint, err := parseEndpoint(config.S3Endpoint, s.bucket)
 		if err != nil {
 			return nil, fmt.Errorf("AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or endpoint_url: %w", err)
 		}
@@ -85,7 +85,7 @@ func (s *s3Store) resolveEndpoint(config awsconfig.Config) (*url.URL, error) {
 
 // newClient returns a client that signs for region. If that is empty, the client asks the service
 // for the bucket's region.
-func (s *s3Store) newClient(config awsconfig.Config, transport *http.Transport, endpoint *url.URL, region string) (*minio.Core, error) {
+func (s *bucketStore) newClient(config awsconfig.Config, transport *http.Transport, endpoint *url.URL, region string) (*minio.Core, error) {
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: s.signer, Secure: endpoint.Scheme == "https", Transport: transport, Region: region, BucketLookup: s.lookup, MaxRetries: 3, // callers try again later
 	})
@@ -99,7 +99,7 @@ func (s *s3Store) newClient(config awsconfig.Config, transport *http.Transport, 
 
 // verifyRegion returns client if the service accepts its region, and otherwise a client for the
 // region that the service names.
-func (s *s3Store) verifyRegion(ctx context.Context, config awsconfig.Config, transport *http.Transport, client *minio.Core) (*minio.Core, error) {
+func (s *bucketStore) verifyRegion(ctx context.Context, config awsconfig.Config, transport *http.Transport, client *minio.Core) (*minio.Core, error) {
 	refusal := s.probe(ctx, client)
 	if refusal == nil {
 		return client, nil
@@ -126,7 +126,7 @@ func (s *s3Store) verifyRegion(ctx context.Context, config awsconfig.Config, tra
 }
 
 // probe lists at most one object. Unlike HeadBucket, that needs no permission outside the prefix.
-func (s *s3Store) probe(ctx context.Context, client *minio.Core) error {
+func (s *bucketStore) probe(ctx context.Context, client *minio.Core) error {
 	for o := range client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix, Recursive: true, MaxKeys: 1}) {
 		return o.Err
 	}

@@ -1,9 +1,11 @@
-package objstore
+package s3
 
 import (
 	"context"
 	"testing"
 	"time"
+
+	"ottla/internal/objstore"
 )
 
 // SetMaxSilence sets maxSilence for the stores that a test opens.
@@ -15,8 +17,8 @@ func SetMaxSilence(t *testing.T, d time.Duration) {
 
 // HostOf returns the host to which an S3 store would send requests. It sends none, provided that
 // the store's URL names a region.
-func HostOf(ctx context.Context, store Store) (string, error) {
-	s := store.(*s3Store)
+func HostOf(ctx context.Context, store objstore.Store) (string, error) {
+	s := store.(*bucketStore)
 	client, err := s.connect(ctx)
 	if err != nil {
 		return "", err

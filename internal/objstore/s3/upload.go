@@ -1,4 +1,4 @@
-package objstore
+package s3
 
 import (
 	"bytes"
@@ -17,14 +17,14 @@ import (
 // abortTimeout limits the cleanup of a failed multipart upload, which can delay a shutdown.
 const abortTimeout = 2 * time.Second
 
-// Put implements [Store]. Each request with data has a signed Content-MD5 header. That replaces
+// Put implements [objstore.Store]. Each request with data has a signed Content-MD5 header. That replaces
 // minio-go's chunked payload signature, which some services do not accept.
-func (s *s3Store) Put(ctx context.Context, name string, data io.ReaderAt, size int64) error {
+func (s *bucketStore) Put(ctx context.Context, name string, data io.ReaderAt, size int64) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
-	u := s3Upload{client: client, bucket: s.bucket, key: s.prefix + name, data: data, size: size,
+	u := upload{client: client, bucket: s.bucket, key: s.prefix + name, data: data, size: size,
 		options: minio.PutObjectOptions{ServerSideEncryption: s.encryption, DisableContentSha256: true}}
 	switch {
 	case size <= transfer.PartBytes:
@@ -36,15 +36,15 @@ func (s *s3Store) Put(ctx context.Context, name string, data io.ReaderAt, size i
 }
 
 // usesMultipart has minio-go's default: every service but Google Cloud Storage.
-func (s *s3Store) usesMultipart(client *minio.Core) bool {
+func (s *bucketStore) usesMultipart(client *minio.Core) bool {
 	if s.multipart != nil {
 		return *s.multipart
 	}
 	return !s3utils.IsGoogleEndpoint(*client.EndpointURL())
 }
 
-// An s3Upload is one call of Put.
-type s3Upload struct {
+// An upload is one call of Put.
+type upload struct {
 	client      *minio.Core
 	bucket, key string
 	data        io.ReaderAt
@@ -53,7 +53,7 @@ type s3Upload struct {
 }
 
 // sendBuffered uploads an object of one part in one request.
-func (u *s3Upload) sendBuffered(ctx context.Context) error {
+func (u *upload) sendBuffered(ctx context.Context) error {
 	return transfer.SendParts(ctx, u.data, u.size, func(ctx context.Context, p transfer.Part) error {
 		_, err := u.client.PutObject(ctx, u.bucket, u.key, bytes.NewReader(p.Data), u.size, contentMD5(p.MD5), "", u.options)
 		return err
@@ -61,7 +61,7 @@ func (u *s3Upload) sendBuffered(ctx context.Context) error {
 }
 
 // sendStreamed uploads an object of any size in one request. It reads the data twice.
-func (u *s3Upload) sendStreamed(ctx context.Context) error {
+func (u *upload) sendStreamed(ctx context.Context) error {
 	sum, err := transfer.MD5(ctx, u.data, u.size)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (u *s3Upload) sendStreamed(ctx context.Context) error {
 
 // sendMultipart does not use minio-go's own multipart upload. With Content-MD5 that sends one part
 // at a time, and it cannot abort an upload whose context was canceled.
-func (u *s3Upload) sendMultipart(ctx context.Context) error {
+func (u *upload) sendMultipart(ctx context.Context) error {
 	id, err := u.client.NewMultipartUpload(ctx, u.bucket, u.key, u.options)
 	if err != nil {
 		return err

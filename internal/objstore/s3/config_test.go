@@ -1,4 +1,4 @@
-package objstore_test
+package s3_test
 
 import (
 	"encoding/pem"
@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/objstore"
+	"ottla/internal/objstore/s3"
 )
 
 // setFile writes a file, and puts its path into an environment variable.
@@ -42,7 +42,7 @@ func TestEndpointSelection(t *testing.T) {
 		isolate(t)
 		setenv(t, strings.Fields(test.env)...)
 		setFile(t, "AWS_CONFIG_FILE", test.profile)
-		if got, err := objstore.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"+test.parameters)); got != test.want || err != nil {
+		if got, err := s3.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"+test.parameters)); got != test.want || err != nil {
 			t.Errorf("%+v: got %s, %v", test, got, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestEndpointSelection(t *testing.T) {
 
 func TestConfiguredEndpointWithAPath(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", startS3(t, nil).URL+"/v1")
-	_, err := objstore.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"))
+	_, err := s3.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"))
 	wantError(t, err, "AWS_ENDPOINT_URL", "has the path /v1")
 }
 
@@ -122,7 +122,7 @@ func TestUnknownRegion(t *testing.T) {
 		"region=us-east-1":                                    "cold.s3.us-east-1.amazonaws.com",
 		"region=cn-north-1":                                   "cold.s3.cn-north-1.amazonaws.com.cn",
 	} {
-		if got := fmt.Sprintln(objstore.HostOf(t.Context(), open(t, "s3://cold?"+query))); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(s3.HostOf(t.Context(), open(t, "s3://cold?"+query))); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}

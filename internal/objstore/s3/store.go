@@ -1,4 +1,6 @@
-package objstore
+// Package s3 is the object store of Amazon S3, and of the services that speak its protocol. Of the
+// product only package ottla imports it; see [objstore.Register].
+package s3
 
 import (
 	"cmp"
@@ -16,32 +18,34 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"ottla/internal/objstore"
 	"ottla/internal/objstore/transfer"
 )
 
-// An s3Store is a [Store] in a bucket.
-type s3Store struct {
-	s3Options
+// A bucketStore is a [objstore.Store] in a bucket.
+type bucketStore struct {
+	options
 	credentials awsCredentials
 	signer      *credentials.Credentials   // minio-go's wrapper of credentials, shared by all clients
 	client      atomic.Pointer[minio.Core] // see connect
 }
 
-func openS3(u *url.URL) (Store, error) {
+// Open returns the store at an s3 URL. It sends no request yet.
+func Open(u *url.URL) (objstore.Store, error) {
 	if u.Host == "" {
 		return nil, fmt.Errorf("%q names no bucket: s3://bucket/prefix", u)
 	}
-	options, err := parseS3URL(u)
+	o, err := parseURL(u)
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", u, err)
 	}
-	s := &s3Store{s3Options: options}
+	s := &bucketStore{options: o}
 	s.signer = credentials.New(&s.credentials)
 	return s, nil
 }
 
-// Get implements [Store].
-func (s *s3Store) Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error) {
+// Get implements [objstore.Store].
+func (s *bucketStore) Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error) {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -57,27 +61,27 @@ func (s *s3Store) Get(ctx context.Context, name string, off, n int64) (io.ReadCl
 	return transfer.Exactly(r, n), nil
 }
 
-// List implements [Store].
-func (s *s3Store) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
-	return func(yield func(Object, error) bool) {
+// List implements [objstore.Store].
+func (s *bucketStore) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
+	return func(yield func(objstore.Object, error) bool) {
 		client, err := s.connect(ctx)
 		if err != nil {
-			yield(Object{}, err)
+			yield(objstore.Object{}, err)
 			return
 		}
 		for o := range client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
-			if !yield(Object{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Modified: o.LastModified}, s.explain(o.Err)) || o.Err != nil {
+			if !yield(objstore.Object{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Modified: o.LastModified}, s.explain(o.Err)) || o.Err != nil {
 				return
 			}
 		}
 		if err := ctx.Err(); err != nil { // the client then ends its listing as if it were whole
-			yield(Object{}, err)
+			yield(objstore.Object{}, err)
 		}
 	}
 }
 
-// Delete implements [Store].
-func (s *s3Store) Delete(ctx context.Context, name string) error {
+// Delete implements [objstore.Store].
+func (s *bucketStore) Delete(ctx context.Context, name string) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err
@@ -91,8 +95,8 @@ func (s *s3Store) Delete(ctx context.Context, name string) error {
 	return s.explain(err)
 }
 
-// Versioned implements [Versioner].
-func (s *s3Store) Versioned(ctx context.Context, name string) (bool, error) {
+// Versioned implements [objstore.Versioner].
+func (s *bucketStore) Versioned(ctx context.Context, name string) (bool, error) {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return false, err
@@ -106,7 +110,7 @@ func (s *s3Store) Versioned(ctx context.Context, name string) (bool, error) {
 }
 
 // explain adds to an answer of the service what the reader can do.
-func (s *s3Store) explain(err error) error {
+func (s *bucketStore) explain(err error) error {
 	answer := minio.ErrorResponse{}
 	if !errors.As(err, &answer) {
 		return err
