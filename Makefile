@@ -1,9 +1,12 @@
 # What needs more than `go test ./...`. Each target installs what it needs.
 .DEFAULT_GOAL := build
-.PHONY: help build image release test race race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop ecosystem registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-mirror performance replay spec
+.PHONY: help build image release test slow race race-core race-sim fmt tidy lint linters cross upgrade round-trip installation browser alerts manifests containers kubernetes third-party interop ecosystem registry pipelines tables mirroring older-kafka stores conformance simulation weeks mutants chaos false-alarms soak runaway scale balance hunt generate generated bench bench-mirror performance replay spec
 
-help: ## lists the targets
-	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | expand -t 16
+DAILY = build test slow race-core fmt linters generate simulation replay upgrade interop bench
+help: ## lists the targets, those of daily work first
+	@for target in $(DAILY); do sed -nE "s/^($$target):.*## /\1\t/p" Makefile; done | expand -t 16
+	@printf '\nOthers:\n'
+	@sed -nE 's/^([a-z-]+):.*## /\1\t/p' Makefile | grep -vw $(DAILY:%=-e '^%[[:space:]].*') | expand -t 16
 	@printf '\n.ci/run is the gate that a change must pass; .ci/run all adds the slower parts. See CONTRIBUTING.md.\n'
 
 build: ## the one static binary, ./ottla
@@ -19,17 +22,26 @@ release: ## dist/: binaries, an image and the chart, of the commit that is check
 	go run ./tools/release dist
 	$(if $(TWICE),go test -count=1 -tags release -timeout 1h ./tools/release -released $(CURDIR)/dist)
 
-test: ## the tests that need only Go, of the main module and of test/e2e
+test: ## the quick tests; a few minutes
 	go test ./...
-	go -C test/e2e test ./...
+
+# Only a package that uses testenv or has tagged files runs other tests than without the tag.
+SLOW = $(sort $(dir $(addprefix ./,$(shell git grep -lE 'testenv\.(Slow|Long|Sampled|Stride)\(|^//go:build slow' -- '*_test.go' ':!test/e2e'))))
+slow: ## the other tests that need only Go: simulations, real processes, exhaustive cases, the manual's sessions, and the Go clients of test/e2e
+	go test -tags slow -timeout 30m $(SLOW)
+	go -C test/e2e test -tags slow ./...
 
 # Go 1.26 gives all timers of a synctest bubble one race context, and the detector crashes when two
 # threads run timers at once (golang/go#78156). It goes by happens-before, so -cpu 1 hides no race
 # between accesses that take place. Without atexit_sleep_ms=0 each process would end a second late.
-RACE = GORACE=atexit_sleep_ms=0 SLOW=1 go test -race -cpu 1 $(SHORT) -timeout 1h
-race: ## the same with the race detector, without test/sim and test/lint. SHORT=-short takes a sample of the cases of exhaustive tests, and skips the tests marked testenv.Long
-	$(RACE) $$(GOFLAGS= go list ./... | grep -vx -e ottla/test/sim -e ottla/test/lint)
-	go -C test/e2e test -race ./...
+RACE = GORACE=atexit_sleep_ms=0 go test -tags slow -race -cpu 1 $(SHORT) -timeout 1h
+CORE = $(foreach dir,storage replica quorum coordinator transport,./internal/$(dir)/...)
+race-core: ## the race detector on storage, replication, the quorum, the coordinators and the transport. SHORT=-short takes a sample of the cases of exhaustive tests, and skips the tests marked testenv.Long
+	$(RACE) $(CORE)
+
+race: ## the same on all packages but test/sim and test/lint
+	$(RACE) $$(GOFLAGS= go list -tags slow ./... | grep -vx -e ottla/test/sim -e ottla/test/lint)
+	go -C test/e2e test -tags slow -race ./...
 
 race-sim: ## test/sim with the race detector, on one core. SHORT=-short skips the tests marked testenv.Long, and takes some minutes
 	$(RACE) ./test/sim
@@ -58,7 +70,7 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 	done
 
 upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again; 0.9.0 opens directories of this code
-	go test -count=1 -tags upgrade -timeout 20m -v -run 'TestRollingUpgrade|AfterDowngrade' ./test/acceptance
+	go test -count=1 -tags slow,upgrade -timeout 20m -v -run 'TestRollingUpgrade|AfterDowngrade' ./test/acceptance
 
 round-trip: ## one log directory goes from ottla to Apache Kafka and back, twice. It is a test of interop, and installs only Java and Kafka
 	go -C test/e2e test -count=1 -tags interop -timeout 20m -v -run '^TestExchange$$/ottla_first' ./interop -java-only
@@ -71,7 +83,7 @@ browser: ## the console in Chromium: axe-core inspects every page and form, narr
 
 alerts: ## Prometheus evaluates what `ottla generate` prints for it: each alert fires when it should, and none at a rolling restart; each panel of the dashboard while nodes are killed
 	go test -count=1 -tags prometheus ./internal/observe/alerts
-	go test -count=1 -tags prometheus -run TestDashboard ./test/acceptance
+	go test -count=1 -tags slow,prometheus -run TestDashboard ./test/acceptance
 
 containers: ## by hand, as root, with micromamba: the image, the Compose file, and Testcontainers for Python and Node, on Podman in a sandbox
 	go test -count=1 -tags kubernetes -run TestPodman -timeout 30m -v ./deploy
@@ -108,7 +120,7 @@ mirroring: ## by hand: producers, Java consumers, Kafka Streams and Flink move o
 	go -C test/e2e test -count=1 -tags 'interop pipelines mirroring' -timeout 1h -run '$(or $(RUN),TestMirror)' -v ./interop
 
 older-kafka: ## by hand: mirror, topic copy, export, apply and backup translate the settings of Apache Kafka 2.8 and 3.5
-	go test -count=1 -tags mirroring -timeout 30m -run TestOlderKafka ./internal/cli
+	go test -count=1 -tags slow,mirroring -timeout 30m -run TestOlderKafka ./internal/cli
 
 stores: ## the object store acceptance test, and a broker's tiered storage, on versitygw, SeaweedFS, rclone, fake-gcs-server and Azurite. It needs Linux and micromamba. RUN=regexp picks servers
 	go test -count=1 -tags stores -timeout 30m -v -run 'TestServers/$(RUN)' ./test/stores
@@ -119,11 +131,11 @@ conformance: ## suites that others wrote; test/conformance/expected.tsv says wha
 # The tests of test/sim whose cases depend on -seeds or -crashes, as a pattern for -run.
 SEEDED = ${shell awk -F '[ (]' '/^func /{name=$$2} name~/^Test/ && /seeds\(t, |\*(seeds|crash)Flag/{print "^" name "$$"}' test/sim/*_test.go | sort -u | paste -sd '|' -}
 simulation: ## whole clusters in one process: more seeds than go test runs, and a power cut at every file operation. SHORT=-short takes a fixed sample of what go test has not run. FOR=10m runs the whole-system test that long, on new seeds
-	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),$(if $(SHORT),-seed 13 -seeds 48,-seeds 60))
-	go test -count=1 -timeout 30m -run TestModel ./internal/controller $(if $(SHORT),-seed 1001 -seeds 5000,-seeds 20000)
-	go test -count=1 -timeout 30m -run TestModel ./internal/tiered/state $(if $(SHORT),-seed 2001 -seeds 15000,-seeds 100000)
-	go test -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters $(if $(SHORT),400,2000)
-	go test -count=1 -timeout 30m ./test/sim $(if $(SHORT),-run '$(SEEDED)' -seed 2 -seeds 4 -crashes 120,-seeds 15 -crashes 0)
+	go test -tags slow -count=1 -timeout 0 -v -run TestSystem ./test/sim/system $(if $(FOR),-for $(FOR),$(if $(SHORT),-seed 13 -seeds 48,-seeds 60))
+	go test -tags slow -count=1 -timeout 30m -run TestModel ./internal/controller $(if $(SHORT),-seed 1001 -seeds 5000,-seeds 20000)
+	go test -tags slow -count=1 -timeout 30m -run TestModel ./internal/tiered/state $(if $(SHORT),-seed 2001 -seeds 15000,-seeds 100000)
+	go test -tags slow -count=1 -timeout 30m ./internal/controller/balancer/planner -clusters $(if $(SHORT),400,2000)
+	go test -tags slow -count=1 -timeout 30m ./test/sim $(if $(SHORT),-run '$(SEEDED)' -seed 2 -seeds 4 -crashes 120,-seeds 15 -crashes 0)
 
 replay: ## the trace of SEED=7 or PLAN=file in the whole-system test, identical in each run. SCHEDULE=2 is another order of goroutines. CHECK=50 compares five runs of each of 50 seeds
 	@go run ./tools/replay -seed $(or $(SEED),1) -schedule $(or $(SCHEDULE),1) $(if $(PLAN),-plan '$(PLAN)') $(if $(CHECK),-check $(CHECK)) -- $(DRAW)
@@ -136,13 +148,13 @@ verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that 
 	go run ./test/verdict -parts '$(PARTS)' -repeat '$(REPEAT)' $(if $(FOR),-for $(FOR)) $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DRAW),-draw '$(DRAW)') $(if $(RESULTS),-results '$(RESULTS)')
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7
-	go test -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
+	go test -tags slow -count=1 -timeout 0 -v -run TestWeeks ./test/sim/system -days $(or $(DAYS),14) -seed $(or $(SEED),1)
 
 mutants: ## plants known faults, and shows which test finds each and why; by hand. RUN=regexp picks faults by name, FILES=regexp by path, SYSTEM=1 those for the whole-system test. FOR=1m TIMEOUT=2m TOTAL=10m DRAW=-tiered: test/mutants/README.md
 	go run ./test/mutants -run '$(RUN)' -files '$(FILES)' $(if $(SYSTEM),-system) $(if $(FOR),-for $(FOR)) $(if $(TIMEOUT),-timeout $(TIMEOUT)) $(if $(TOTAL),-total $(TOTAL)) -- $(DRAW)
 
 chaos: ## groups, and then logs, through 50 kills of a broker; then a cluster of three, killed, stopped and cut off. FOR=10m SEED=7 AGAINST=apache: test/chaos/chaos_test.go
-	go test -count=1 -timeout 30m -v -run SurviveKill ./test/acceptance -kills 50
+	go test -tags slow -count=1 -timeout 30m -v -run SurviveKill ./test/acceptance -kills 50
 	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./test/chaos -for $(or $(FOR),4m) -seed $(or $(SEED),1)
 
 false-alarms: ## by hand: a saturated cluster of three changes no leader and fences no broker, also at a round trip of 100 ms. FOR=30m is the time of each of the two
@@ -158,19 +170,19 @@ balance: ## a fourth broker joins three under load, gets its share, and goes aga
 	go test -count=1 -timeout 30m -tags chaos -v -run TestBrokerJoins ./test/chaos
 
 scale: ## a node with 20,000 partitions under a limit of 65,536 open files: made, written to, cut by retention, restarted, read; then the offsets of 10 million commits, compacted and loaded; the metadata of 100,000 partitions; a flood of 100,000 failed logins; nine brokers, 50,000 partitions, 100,000 groups, 10,000 ACLs and 100,000 schemas in a simulation, each beside a tenth; some minutes, and 8 GB of memory
-	go test -count=1 ./test/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
-	go test -count=1 ./test/sim -run '^TestSize$$' -v -timeout 1h -size 1
-	go test -count=1 ./internal/cli -run TestManySubjects -v -subjects 100000
+	go test -tags slow -count=1 ./test/acceptance -run 'TestManyPartitions|TestOffsetsLoad|TestMetadataOfMany|TestLoginFlood' -v -timeout 1h -partitions 20000 -files 65536 -commits 10000000 -metadata.partitions 100000 -logins 50000
+	go test -tags slow -count=1 ./test/sim -run '^TestSize$$' -v -timeout 1h -size 1
+	go test -tags slow -count=1 ./internal/cli -run TestManySubjects -v -subjects 100000
 
 hunt: ## by hand, some 90 minutes on two cores: inputs, seeds and moments that no test has tried. Each run tries others. Commit the testdata that it leaves, or the script that it prints, with the fix. FOR=2h is the time of the whole-system test
-	RAPID_SEED=0 RAPID_CHECKS=5000 go test -count=1 -timeout 1h $$(git grep -l ottla/test/rapidseed -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
+	RAPID_SEED=0 RAPID_CHECKS=5000 go test -tags slow -count=1 -timeout 1h $$(git grep -l ottla/test/rapidseed -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 	git grep -oE '^func Fuzz\w+' -- '*_test.go' | sed -E 's|(.*)/[^/]*:func (.*)|go test -run ^$$ -fuzz ^\2$$ -fuzztime $(or $(INPUTS),100000x) -fuzzminimizetime 100x ./\1|' | sh -ex
-	go test -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
-	go test -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
-	go test -count=1 -timeout 1h -run TestModel ./internal/tiered/state -seed $$(date +%s)000000 -seeds 300000
-	go test -count=1 -timeout 1h ./test/sim -seed $$(date +%s) -seeds 40 -crashes 0
-	go test -count=1 -timeout 0 -v -run TestSystem ./test/sim/system -for $(or $(FOR),20m)
-	go test -count=1 -timeout 2h -v -run SurviveKill ./test/acceptance -kills 200 -seed $$(date +%s)
+	go test -tags slow -count=1 -timeout 1h -run TestJournalPowerCuts ./internal/storage -replay-cuts 1
+	go test -tags slow -count=1 -timeout 1h -run TestModel ./internal/controller -seed $$(date +%s) -seeds 200000
+	go test -tags slow -count=1 -timeout 1h -run TestModel ./internal/tiered/state -seed $$(date +%s)000000 -seeds 300000
+	go test -tags slow -count=1 -timeout 1h ./test/sim -seed $$(date +%s) -seeds 40 -crashes 0
+	go test -tags slow -count=1 -timeout 0 -v -run TestSystem ./test/sim/system -for $(or $(FOR),20m)
+	go test -tags slow -count=1 -timeout 2h -v -run SurviveKill ./test/acceptance -kills 200 -seed $$(date +%s)
 	go test -count=1 -timeout 2h -tags chaos -v -skip 'TestMigration|TestBrokerJoins' ./test/chaos -for 20m -cuts 50 -seed $$(date +%s)
 	go test -count=1 -timeout 1h -tags conformance -parallel 4 -v ./test/conformance -retries 0
 

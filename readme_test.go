@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"ottla/internal/protocol"
+	"ottla/test/testenv"
 	"ottla/tools/docgen"
 )
 
@@ -36,10 +37,12 @@ func TestREADME(t *testing.T) {
 	}
 }
 
-// TestDocs runs the pages of which each is about a task.
+// TestDocs runs the pages of which each is about a task. The sample is the one page that takes
+// records through three nodes, a restart and a group.
 func TestDocs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the README has commands of the same kinds")
+	if testenv.Sampled() {
+		runPage(t, "docs/start/three-nodes.md")
+		return
 	}
 	for _, folder := range []string{"start", "howto"} {
 		pages, err := filepath.Glob("docs/" + folder + "/*.md")

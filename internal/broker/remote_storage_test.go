@@ -261,7 +261,7 @@ func TestRemoteStorageIsAway(t *testing.T) {
 			t.Errorf("after %v it says: %v", time.Since(left), p)
 		}
 		away := 3 * time.Hour
-		if testing.Short() {
+		if testenv.Sampled() {
 			away = 20 * time.Minute
 		}
 		time.Sleep(away)

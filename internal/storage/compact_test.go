@@ -300,7 +300,7 @@ func TestCompactionCrash(t *testing.T) {
 	for _, c := range crashesDuring(t, prepared, []float64{1, 0.8, 0.6, 0.4, 0.2, 0}, func() error { return compactNow(l, 1<<20) }) {
 		t.Run(c.when, func(t *testing.T) {
 			after := c.disk
-			if c.keep == 1 && !testing.Short() {
+			if c.keep == 1 && !testenv.Sampled() {
 				interruptStarts(t, after, o, all)
 			}
 			l := open(t, after, o)

@@ -23,6 +23,7 @@ import (
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
+	"ottla/test/testenv"
 )
 
 var journalDirs = []string{"/data/a", "/data/b"}
@@ -326,7 +327,7 @@ func TestJournalPowerCuts(t *testing.T) {
 		s.run()
 		again := 0
 		for i, c := range cuts {
-			if testing.Short() && i%5 != 0 {
+			if testenv.Sampled() && i%5 != 0 {
 				continue
 			}
 			var interrupted []*vfs.Mem

@@ -1,3 +1,5 @@
+//go:build slow
+
 // Package acceptance tests what a client sees of a whole broker: its answers on the wire, its
 // groups, its starts and stops, and how it takes bad input. It is made of tests only.
 //

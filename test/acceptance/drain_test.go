@@ -1,3 +1,5 @@
+//go:build slow
+
 package acceptance
 
 import (
@@ -21,7 +23,7 @@ var (
 // TestDrain: a broker is drained with a throttle, gets no new replicas, and is stopped and removed.
 // Nobody who writes waits for a copy. With more bytes, on an idle machine:
 //
-//	go test ./test/acceptance -run TestDrain -v -drain.bytes 10000000000 -drain.rate 100M -timeout 1h
+//	go test -tags slow ./test/acceptance -run TestDrain -v -drain.bytes 10000000000 -drain.rate 100M -timeout 1h
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	const topic, victim = "moved", 2 // whose id is 3

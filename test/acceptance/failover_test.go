@@ -1,3 +1,5 @@
+//go:build slow
+
 package acceptance
 
 import (
@@ -45,7 +47,7 @@ var mishaps = []mishap{
 // all replicas are in sync. By default it only sees that nobody waits for the end of a session. For
 // figures run it on an idle machine:
 //
-//	go test ./test/acceptance -run TestFailover -failovers 20 -timeout 1h -v
+//	go test -tags slow ./test/acceptance -run TestFailover -failovers 20 -timeout 1h -v
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package acceptance
 
 import (
@@ -31,7 +33,7 @@ var forbiddenFlag = flag.Bool("forbidden.update", false, "write down what TestFo
 //
 //	go run ./test/testenv/kafka node 19092 /tmp/apache \
 //	    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer allow.everyone.if.no.acl.found=true
-//	OTTLA_TEST_AGAINST=127.0.0.1:19092 go test ./test/acceptance -run TestForbidden -forbidden.update
+//	OTTLA_TEST_AGAINST=127.0.0.1:19092 go test -tags slow ./test/acceptance -run TestForbidden -forbidden.update
 const forbiddenFile = "testdata/forbidden.tsv"
 
 // What the client without rights must not see or change. Only topicName is long enough to be

@@ -1,3 +1,5 @@
+//go:build slow
+
 package acceptance
 
 import (
@@ -29,7 +31,7 @@ func TestMain(m *testing.M) {
 		os.Exit(cli.Main())
 	}
 	testenv.MostlyWaiting()
-	os.Exit(testenv.RunSlow(m))
+	os.Exit(m.Run())
 }
 
 // ottlaCommand returns a command that runs ottla in a process of its own.

@@ -1,3 +1,5 @@
+//go:build slow
+
 package acceptance
 
 import (
@@ -79,7 +81,7 @@ func TestReleasesAreRecorded(t *testing.T) {
 	for _, heading := range regexp.MustCompile(`(?m)^## \[([0-9.]+)\]`).FindAllStringSubmatch(changelog, -1) {
 		version := heading[1]
 		if version != ottla.Version && !slices.ContainsFunc(recorded, func(r release) bool { return r.Version == version }) {
-			t.Errorf("%s lacks release %s (go test ./test/acceptance -run TestRecordRelease -release v%[2]s records it)", releases, version)
+			t.Errorf("%s lacks release %s (go test -tags slow ./test/acceptance -run TestRecordRelease -release v%[2]s records it)", releases, version)
 		}
 	}
 }

@@ -84,7 +84,7 @@ func (b *builder) binary(ctx context.Context, pkg string) (binary, error) {
 		b.building.Lock()
 		defer b.building.Unlock()
 		built := binary{pkg, b.pathFor(pkg + ".test")}
-		if out, err := b.goCommand(ctx, "test", "-c", "-vet=off", "-ldflags=-w", "-o", built.path, pkg); err != nil {
+		if out, err := b.goCommand(ctx, "test", "-c", "-tags=slow", "-vet=off", "-ldflags=-w", "-o", built.path, pkg); err != nil {
 			return binary{}, fmt.Errorf("build the tests: %w\n%s", err, out)
 		}
 		return built, nil

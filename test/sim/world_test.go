@@ -1,3 +1,5 @@
+//go:build slow
+
 // Package sim runs whole clusters in one process, each in a testing/synctest bubble. Brokers and
 // controllers run as in production, but on a network and on disks in memory that a test can break.
 // It is made of tests only. Each test here is a script for one behaviour. The random workload is

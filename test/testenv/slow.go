@@ -1,50 +1,32 @@
 package testenv
 
-import (
-	"flag"
-	"fmt"
-	"os"
-	"testing"
-)
+import "testing"
 
-// slowVariable, if set in the environment, has -short run the slow tests too. The race detector
-// sees them that way, the exhaustive ones with a sample of their cases.
-const slowVariable = "SLOW"
-
-const slowReason = "slow tests are skipped with -short, unless " + slowVariable + "=1"
-
-func skipsSlow() bool { return testing.Short() && os.Getenv(slowVariable) == "" }
-
-// Slow skips a test that takes a second or more, with -short.
+// Slow skips a test that takes a second or more, unless the build tag slow is set.
 func Slow(t *testing.T) {
 	t.Helper()
-	if skipsSlow() {
-		t.Skip(slowReason)
+	if !slow {
+		t.Skip("slow tests need -tags slow")
 	}
 }
 
-// Long skips a test with -short, even with SLOW=1. It is for a slow test that is of little use to
-// the race detector, because it has no goroutines or a faster test runs the same ones.
+// Long is [Slow], and also skips the test with -short, which CI gives the race detector. It is for
+// a test that has no goroutines, or whose goroutines a faster test runs too.
 func Long(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("long tests are skipped with -short")
+	if Sampled() {
+		t.Skip("long tests need -tags slow, without -short")
 	}
 }
 
-// Stride returns the step from one case of an exhaustive test to the next: 1, or with -short n.
+// Sampled reports whether an exhaustive test runs only a sample of its cases. It runs all with the
+// build tag slow, unless -short is set.
+func Sampled() bool { return !slow || testing.Short() }
+
+// Stride returns the step from one case of an exhaustive test to the next: n if [Sampled], else 1.
 func Stride(n int) int {
-	if testing.Short() {
+	if Sampled() {
 		return n
 	}
 	return 1
-}
-
-// RunSlow is [testing.M.Run] for a package whose tests are all [Slow]. It returns the exit code.
-func RunSlow(m *testing.M) int {
-	if flag.Parse(); skipsSlow() {
-		fmt.Println(slowReason)
-		return 0
-	}
-	return m.Run()
 }

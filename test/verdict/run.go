@@ -101,7 +101,7 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a leftover harms no result
 	binary := filepath.Join(dir, p.name+".test")
-	if out, err := command(ctx, "go", "test", "-c", "-o", binary, "-tags="+p.tags, "./"+p.pkg).CombinedOutput(); err != nil && ctx.Err() == nil {
+	if out, err := command(ctx, "go", "test", "-c", "-o", binary, "-tags=slow,"+p.tags, "./"+p.pkg).CombinedOutput(); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("build the test: %w\n%s", err, out)
 	}
 	for args, due := r.next(p); due && hasTime(ctx, p); args, due = r.next(p) {

@@ -95,7 +95,7 @@ func build(scratch string) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "test", "-c", "-overlay", file, "-trimpath", "-vet=off",
+	cmd := exec.Command("go", "test", "-c", "-tags=slow", "-overlay", file, "-trimpath", "-vet=off",
 		"-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", filepath.Join(testDir, binary), testDir)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
+	"ottla/test/testenv"
 )
 
 // TestNewBroker: a broker that joins has its share within two minutes, and then nothing moves any
@@ -295,7 +296,7 @@ func TestRefused(t *testing.T) {
 // administrator moves partitions. When all that is over, the load gets even.
 func TestComeAndGo(t *testing.T) {
 	seeds := uint64(3)
-	if testing.Short() {
+	if testenv.Sampled() {
 		seeds = 1
 	}
 	for seed := range seeds {

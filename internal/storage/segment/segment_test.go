@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/record"
+	"ottla/test/testenv"
 )
 
 const dir = "/data/t-0"
@@ -69,7 +70,7 @@ func fill(t testing.TB, a *Active, from, to int64) {
 func holds(t testing.TB, s *Segment, from, to int64) {
 	t.Helper()
 	step := int64(1)
-	if testing.Short() && to-from > 1000 {
+	if testenv.Sampled() && to-from > 1000 {
 		step = 13
 	}
 	for offset := from; offset < to; offset += step {

@@ -1,3 +1,5 @@
+//go:build slow
+
 // Package system tests the whole system with one random workload. It is made of tests only.
 //
 // A seed draws a plan: a cluster, topics, and overlapping steps of clients, administrators and
@@ -6,9 +8,9 @@
 // judges the history. Health is judged throughout. A plan that fails is shrunk, and printed as a
 // script.
 //
-//	go test ./test/sim/system -for 10m          new seeds, until one fails
-//	go test ./test/sim/system -seed 7 -seeds 1  one seed
-//	go test ./test/sim/system -plan FILE -v     one script, with its trace
+//	go test -tags slow ./test/sim/system -for 10m          new seeds, until one fails
+//	go test -tags slow ./test/sim/system -seed 7 -seeds 1  one seed
+//	go test -tags slow ./test/sim/system -plan FILE -v     one script, with its trace
 //
 // A plan fixes the steps, but not which goroutine runs first, so a failure may need -count 20.
 //
@@ -66,7 +68,6 @@ const (
 
 // TestSystem runs the plans of some seeds, or one script.
 func TestSystem(t *testing.T) {
-	testenv.Slow(t)
 	if *planFlag != "" {
 		p := readPlan(t, *planFlag)
 		if p.hasAny("measure") {
@@ -150,7 +151,6 @@ func hasUsualLayout(p plan) bool {
 // TestScripts runs the plans in testdata, each of which has shown a fault. With -short it runs
 // every third.
 func TestScripts(t *testing.T) {
-	testenv.Slow(t)
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scripts: %v", err)

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"ottla/test/testenv"
 )
 
 var clusters = flag.Int("clusters", 100, "how many random clusters are balanced")
@@ -212,7 +214,7 @@ func TestPlans(t *testing.T) {
 	for seed := range uint64(*clusters) {
 		seeds = append(seeds, seed)
 	}
-	if testing.Short() {
+	if testenv.Sampled() {
 		seeds = hardSeeds
 	}
 	for _, seed := range seeds {
