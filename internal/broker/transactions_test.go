@@ -45,7 +45,7 @@ func TestProducersWaitForNoMarkers(t *testing.T) {
 				if err != nil {
 					return
 				}
-				go answerInOrder(conn)
+				go answerInOrder(conn, b.View().ClusterID)
 			}
 		}()
 
@@ -82,7 +82,7 @@ func TestProducersWaitForNoMarkers(t *testing.T) {
 
 // answerInOrder is a broker that answers without errors, WriteTxnMarkers after
 // broker.MarkerReplication.
-func answerInOrder(conn net.Conn) {
+func answerInOrder(conn net.Conn, clusterID string) {
 	defer conn.Close()
 	for {
 		var size [4]byte
@@ -104,7 +104,11 @@ func answerInOrder(conn net.Conn) {
 		if h.Key == int16(kmsg.WriteTxnMarkers) {
 			time.Sleep(broker.MarkerReplication)
 		}
-		if _, err := conn.Write(protocol.AppendResponse(nil, req.ResponseKind(), h.CorrelationID)); err != nil {
+		resp := req.ResponseKind()
+		if m, ok := resp.(*kmsg.MetadataResponse); ok {
+			m.ClusterID = &clusterID
+		}
+		if _, err := conn.Write(protocol.AppendResponse(nil, resp, h.CorrelationID)); err != nil {
 			return
 		}
 	}

@@ -65,6 +65,12 @@ func (a *app) configCheck() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(report.Differences) > 0 {
+				a.note("These defaults differ from Apache Kafka's; each has the setting that restores it:")
+			}
+			for _, d := range report.Differences {
+				a.note("  %s", d)
+			}
 			a.note("%s", summary(report))
 			for _, warning := range report.Warnings {
 				a.note("%s", warning)

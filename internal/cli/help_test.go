@@ -10,7 +10,7 @@ import (
 )
 
 // leftoverMarkdown matches markup that a terminal should not show.
-var leftoverMarkdown = regexp.MustCompile("(?m)\\]\\(|```|<!--|-->|\\*\\*|^[#|]|<sup>")
+var leftoverMarkdown = regexp.MustCompile("(?m)\\]\\(|```|<!--|-->|\\*\\*[[:alpha:]`]|^[#|]|<sup>")
 
 // TestHelpPages: `ottla help` prints each page under its name, which no command has, and lists it.
 func TestHelpPages(t *testing.T) {

@@ -20,7 +20,7 @@ type apacheRow struct {
 	Internal               bool
 }
 
-// ourDefaults has the keys whose default differs from Apache's. Their rows give the reasons.
+// ourDefaults has the keys whose default differs from Apache's.
 var ourDefaults = map[string]string{
 	"controller.listener.names":   "CONTROLLER",
 	"listeners":                   "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093",

@@ -26,6 +26,8 @@ type Report struct {
 	Findings []Finding `json:"findings"` // ordered by key
 	Errors   []string  `json:"errors"`   // why the node would not start; one line each
 	Warnings []string  `json:"warnings"` // what else to know; one line each
+	// Differences are the defaults unlike Apache Kafka's that the sources leave in force.
+	Differences []Difference `json:"differences,omitempty"`
 	// Costs says what keeping records costs by these settings. Empty: that is not bounded by time.
 	Costs string `json:"costs,omitempty"`
 }
@@ -56,6 +58,7 @@ func Check(s Sources) (*Report, error) {
 		}
 	}
 	if len(errs) == 0 {
+		report.Differences = c.differences()
 		for _, w := range c.listenerWarnings() {
 			if why, ignored := strings.CutPrefix(w.Message, "is ignored: "); ignored {
 				wrong[w.Key] = Finding{Verdict: "ignored", Why: why}

@@ -99,9 +99,6 @@ func TestRowsAreComplete(t *testing.T) {
 			if (k.State == Honoured) != (k.Why == "") {
 				t.Errorf("%s is %s; why: %q", k.Name, k.State, k.Why)
 			}
-			if own := ourDefaults[k.Name] != "" && tab == brokerTable; own && k.DefaultWhy == "" {
-				t.Errorf("%s has a default of its own, but not why", k.Name)
-			}
 			if v := k.defaultValue(); k.Default != nil && v.text != *k.Default {
 				t.Errorf("%s: default %q is not canonical, %q is", k.Name, *k.Default, v.text)
 			}

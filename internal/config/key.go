@@ -74,18 +74,17 @@ func (s State) String() string {
 
 // A Key is one row of the table of configuration keys.
 type Key struct {
-	Name       string
-	Type       kmsg.ConfigType
-	Default    *string // in canonical form; nil for null
-	Rule       Rule    // a further condition for values; nil for none
-	Mode       Mode    // of broker keys; all others can be changed at any time
-	Internal   bool    // DescribeConfigs lists it only if it is set
-	Extension  bool    // a topic or group key that Apache lacks; described only if it is set or named
-	State      State
-	Takes      string // the only value of a Refused key, beside the default, that is there; empty for none
-	Why        string // the reason for State, a clause without full stop
-	DefaultWhy string // how and why the default differs from Apache's; empty if it does not
-	Doc        string
+	Name      string
+	Type      kmsg.ConfigType
+	Default   *string // in canonical form; nil for null
+	Rule      Rule    // a further condition for values; nil for none
+	Mode      Mode    // of broker keys; all others can be changed at any time
+	Internal  bool    // DescribeConfigs lists it only if it is set
+	Extension bool    // a topic or group key that Apache lacks; described only if it is set or named
+	State     State
+	Takes     string // the only value of a Refused key, beside the default, that is there; empty for none
+	Why       string // the reason for State, a clause without full stop
+	Doc       string
 	// Synonyms are the broker keys that provide the default of a topic or group key. The first
 	// that is set counts.
 	Synonyms []Synonym

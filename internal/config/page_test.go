@@ -41,6 +41,19 @@ func TestPage(t *testing.T) {
 	docgen.Check(t, "../../docs/reference/configuration.md", "keys", b.String(), *update)
 }
 
+func TestPageOfDifferences(t *testing.T) {
+	var b strings.Builder
+	b.WriteString("| by default | Apache Kafka's behaviour |\n| --- | --- |\n")
+	for _, d := range Differences {
+		where := ""
+		if d.OfGroups {
+			where = "for each group: "
+		}
+		fmt.Fprintf(&b, "| %s | %s`%s` |\n", d.Default, where, strings.Join(d.Restore, "`<br>`"))
+	}
+	docgen.Check(t, "../../docs/reference/configuration.md", "differences", b.String(), *update)
+}
+
 // row returns the key's line of the table.
 func (k *Key) row(of kmsg.ConfigResourceType) string {
 	name, value := "`"+k.Name+"`", "–"
@@ -67,11 +80,7 @@ func (k *Key) row(of kmsg.ConfigResourceType) string {
 	if of == kmsg.ConfigResourceTypeBroker && k.Mode != ReadOnly && k.isLive() {
 		state += "; live"
 	}
-	doc := k.Doc
-	if k.DefaultWhy != "" {
-		doc += " The default differs from Apache's: " + k.DefaultWhy + "."
-	}
-	return "| " + strings.Join([]string{name, escape(doc), value, escape(values), escape(state)}, " | ") + " |\n"
+	return "| " + strings.Join([]string{name, escape(k.Doc), value, escape(values), escape(state)}, " | ") + " |\n"
 }
 
 func (k *Key) isOwn() bool { return strings.HasPrefix(k.Name, "ottla.") }

@@ -7,8 +7,8 @@ const (
 )
 
 // brokerKeys are keys of server.properties, in alphabetical order. Together with [coordinatorKeys]
-// and [securityKeys] these are all the keys that Apache Kafka 4.4 knows. If a default differs from
-// Apache's, DefaultWhy gives the reason.
+// and [securityKeys] these are all the keys that Apache Kafka 4.4 knows. [Differences] lists the
+// defaults that are not Apache's.
 var brokerKeys = []Key{
 	{Name: "advertised.listeners", Type: List, Rule: filled(), State: Honoured,
 		Doc: "Addresses that clients and other nodes connect to; defaults to listeners."},
@@ -49,7 +49,7 @@ var brokerKeys = []Key{
 		Doc: "Idle time after which a connection is closed, in milliseconds; -1 is never."},
 	{Name: "controlled.shutdown.enable", Type: Boolean, Default: to("true"), State: Ignored, Why: "ottla always transfers its leadership before it stops",
 		Doc: "Whether the broker does a controlled shutdown, which transfers partition leadership before it stops."},
-	{Name: "controller.listener.names", Type: List, Default: to("CONTROLLER"), Rule: filled(), State: Honoured, DefaultWhy: "CONTROLLER when unset, where Apache requires it",
+	{Name: "controller.listener.names", Type: List, Default: to("CONTROLLER"), Rule: filled(), State: Honoured,
 		Doc: "Names of the listeners that controllers use; CONTROLLER when unset."},
 	{Name: "controller.performance.always.log.threshold.ms", Type: Long, Default: to("2000"), Rule: atLeast(0), Internal: true, State: Ignored, Why: "controller timings are metrics in ottla",
 		Doc: "Controller events slower than this are logged, in milliseconds."},
@@ -75,7 +75,7 @@ var brokerKeys = []Key{
 		Doc: "Timeout for a response from a controller, in milliseconds."},
 	{Name: "controller.quorum.retry.backoff.ms", Type: Int, Default: to("20"), Rule: atLeast(0), State: Honoured,
 		Doc: "Backoff before a request to a controller is retried, in milliseconds."},
-	{Name: "controller.quorum.voters", Type: List, Default: to(""), Rule: voterList{}, State: Honoured, DefaultWhy: "a broker and controller that names neither voters nor bootstrap servers is its own voter",
+	{Name: "controller.quorum.voters", Type: List, Default: to(""), Rule: voterList{}, State: Honoured,
 		Doc: "Static set of voters of the controller quorum, each as id@host:port."},
 	{Name: "controller.quota.window.num", Type: Int, Default: to("11"), Rule: atLeast(1), State: Honoured,
 		Doc: "Number of samples kept for the quota on topic and partition changes."},
@@ -88,8 +88,7 @@ var brokerKeys = []Key{
 	{Name: "create.topic.policy.class.name", Type: Class, State: Refused, Why: "a Java policy class cannot run in ottla, and without it every topic would be accepted (`ottla policy set` takes its place)",
 		Doc: "Java class that accepts or rejects new topics."},
 	{Name: "default.replication.factor", Type: Int, Default: to("1"), State: Honoured,
-		DefaultWhy: "3 when unset, or one replica on each broker if fewer are registered",
-		Doc:        "Replication factor of a topic that is created without one."},
+		Doc: "Replication factor of a topic that is created without one. When unset, it is 3, or the number of brokers if there are fewer."},
 	{Name: "delete.records.purgatory.purge.interval.requests", Type: Int, Default: to("1"), State: Ignored, Why: "ottla has no purgatories; a delayed request needs no purging",
 		Doc: "Purge interval, in requests, of the delete-records purgatory."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: to("true"), State: Honoured,
@@ -122,7 +121,7 @@ var brokerKeys = []Key{
 		Doc: "Maximum bytes per second that this broker sends to throttled replicas."},
 	{Name: "listener.security.protocol.map", Type: String, Default: to("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), Mode: PerBroker, State: Honoured,
 		Doc: "Security protocol of each listener name."},
-	{Name: "listeners", Type: List, Default: to("PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"), Rule: filled(), Mode: PerBroker, State: Honoured, DefaultWhy: "loopback only when unset, where Apache listens on every interface",
+	{Name: "listeners", Type: List, Default: to("PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"), Rule: filled(), Mode: PerBroker, State: Honoured,
 		Doc: "Addresses that this node listens on, each as NAME://host:port."},
 	{Name: "log.cleaner.backoff.ms", Type: Long, Default: to("15000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Backoff of the log cleaner when there is nothing to compact, in milliseconds."},
@@ -148,7 +147,7 @@ var brokerKeys = []Key{
 		Doc: "Number of logs that are compacted concurrently."},
 	{Name: "log.cleanup.policy", Type: List, Default: to("delete"), Rule: distinct("compact", "delete"), Mode: ClusterWide, State: Honoured,
 		Doc: "Cleanup policy of the log: delete, compact, or both."},
-	{Name: "log.dir", Type: List, Default: to("./ottla-data"), Rule: filled(), State: Honoured, DefaultWhy: "ottla-data in the working directory when unset, where Apache uses /tmp/kafka-logs",
+	{Name: "log.dir", Type: List, Default: to("./ottla-data"), Rule: filled(), State: Honoured,
 		Doc: "Log directories when log.dirs is unset."},
 	{Name: "log.dir.failure.timeout.ms", Type: Long, Default: to("30000"), Rule: atLeast(1), State: NotYet, Why: "a broker with a failed log directory does not stop yet if the controller learns of it late",
 		Doc: "Time within which the broker must report a failed log directory to the controller, or else stop, in milliseconds."},
@@ -249,9 +248,8 @@ var brokerKeys = []Key{
 	{Name: "metrics.sample.window.ms", Type: Long, Default: to("30000"), Rule: atLeast(1), State: Ignored, Why: "ottla serves Prometheus metrics by itself",
 		Doc: "Duration of each sample of Java metrics, in milliseconds."},
 	{Name: "min.insync.replicas", Type: Int, Default: to("1"), Rule: atLeast(1), Mode: ClusterWide, State: Honoured,
-		DefaultWhy: "2 when unset for a partition with three or more replicas",
-		Doc:        "Minimum number of in-sync replicas (ISR) required before a write with acks=all is acknowledged."},
-	{Name: "node.id", Type: Int, Default: to("1"), Rule: atLeast(0), State: Honoured, DefaultWhy: "1 when unset, where Apache requires it",
+		Doc: "Minimum number of in-sync replicas (ISR) required before a write with acks=all is acknowledged. When unset, it is 2 for a partition with three or more replicas."},
+	{Name: "node.id", Type: Int, Default: to("1"), Rule: atLeast(0), State: Honoured,
 		Doc: "Id of this node, unique in the cluster."},
 	{Name: "num.io.threads", Type: Int, Default: to("8"), Rule: atLeast(1), Mode: ClusterWide, State: Ignored, Why: "requests run on their connection's goroutine",
 		Doc: "Threads that process requests."},
@@ -265,7 +263,7 @@ var brokerKeys = []Key{
 		Doc: "Number of concurrent copies between log directories; the number of directories when unset."},
 	{Name: "num.replica.fetchers", Type: Int, Default: to("1"), Rule: atLeast(1), Mode: ClusterWide, State: Honoured,
 		Doc: "Number of replica fetchers per leader broker."},
-	{Name: "process.roles", Type: List, Default: to("broker,controller"), Rule: filled("broker", "controller"), State: Honoured, DefaultWhy: "broker,controller when unset, where Apache requires it",
+	{Name: "process.roles", Type: List, Default: to("broker,controller"), Rule: filled("broker", "controller"), State: Honoured,
 		Doc: "Roles of this node: broker, controller, or both."},
 	{Name: "producer.purgatory.purge.interval.requests", Type: Int, Default: to("1000"), State: Ignored, Why: "ottla has no purgatories; a delayed request needs no purging",
 		Doc: "Purge interval, in requests, of the producer purgatory."},
@@ -372,8 +370,7 @@ var brokerKeys = []Key{
 	{Name: "socket.listen.backlog.size", Type: Int, Default: to("50"), Rule: atLeast(1), State: Ignored, Why: "the system's limit applies, net.core.somaxconn",
 		Doc: "Connections that may wait to be accepted."},
 	{Name: "socket.receive.buffer.bytes", Type: Int, Default: to("262144"), State: Honoured,
-		DefaultWhy: "with Apache's 102400 a producer of 64 KiB batches has to stop in the middle of each",
-		Doc:        "Receive buffer of a client's socket, in bytes; -1 uses the operating system's default. If neither socket buffer is set, Linux sizes those of connections with a round trip of 2 ms or more."},
+		Doc: "Receive buffer of a client's socket, in bytes; -1 uses the operating system's default. If neither socket buffer is set, Linux sizes those of connections with a round trip of 2 ms or more."},
 	{Name: "socket.request.max.bytes", Type: Int, Default: to("104857600"), Rule: atLeast(1), State: Honoured,
 		Doc: "Maximum size of a request, in bytes."},
 	{Name: "socket.send.buffer.bytes", Type: Int, Default: to("102400"), State: Honoured,

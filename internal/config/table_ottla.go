@@ -8,11 +8,11 @@ const (
 
 // remoteMetadataKeys are keys of Apache's class that keeps the metadata of remote segments.
 var remoteMetadataKeys = []Key{
-	{Name: "rlmm.config.remote.log.metadata.topic.min.isr", Type: Short, Default: to("2"), Rule: atLeast(1), State: Honoured, DefaultWhy: "1 when unset with fewer than three replicas",
+	{Name: "rlmm.config.remote.log.metadata.topic.min.isr", Type: Short, Default: to("2"), Rule: atLeast(1), State: Honoured,
 		Doc: "min.insync.replicas of __remote_log_metadata when it is created."},
 	{Name: "rlmm.config.remote.log.metadata.topic.num.partitions", Type: Int, Default: to("50"), Rule: atLeast(1), State: Honoured,
 		Doc: "Number of partitions of __remote_log_metadata; cannot be increased after it is created."},
-	{Name: "rlmm.config.remote.log.metadata.topic.replication.factor", Type: Short, Default: to("3"), Rule: atLeast(1), State: Honoured, DefaultWhy: "one replica on each broker when unset with fewer than three",
+	{Name: "rlmm.config.remote.log.metadata.topic.replication.factor", Type: Short, Default: to("3"), Rule: atLeast(1), State: Honoured,
 		Doc: "Replication factor of __remote_log_metadata when it is created."},
 	{Name: "rlmm.config.remote.log.metadata.topic.retention.ms", Type: Long, Default: to("-1"), Rule: atLeast(-1), State: Honoured,
 		Doc: "Retention of the remote log metadata, in milliseconds. It must be longer than the retention of every tiered topic; -1 means no limit."},

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/objstore/transfer"
 )
 
 // unfinished ends the name of a file that is being written. Listings leave it out.
@@ -137,7 +136,7 @@ func (d *Directory) Get(ctx context.Context, name string, off, n int64) (io.Read
 	if err != nil {
 		return nil, err
 	}
-	return transfer.Exactly(&fileReader{ctx, f, io.NewSectionReader(f, off, n)}, n), nil
+	return Exactly(&fileReader{ctx, f, io.NewSectionReader(f, off, n)}, n), nil
 }
 
 // A fileReader reads a part of a file until ctx ends.

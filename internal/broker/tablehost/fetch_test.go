@@ -69,7 +69,8 @@ func TestAllBrokersReadTheSame(t *testing.T) {
 func TestFetchTellsOfPurgedTombstones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, sharedStore)
-		c.createTopic(1, map[string]*string{"cleanup.policy": new("compact"), "delete.retention.ms": new("1"), "segment.ms": new("1000"), "min.cleanable.dirty.ratio": new("0")})
+		c.createTopic(1, map[string]*string{"cleanup.policy": new("compact"), "delete.retention.ms": new("1"), "segment.ms": new("1000"), "min.cleanable.dirty.ratio": new("0"),
+			"ottla.retention.wait.for.readers": new("false")})
 		d, producer := c.do(protocol.CreateTable, "t"), c.client()
 		for key := range byte(40) {
 			c.ok(producer.ProduceSync(t.Context(), &kgo.Record{Key: []byte{key}}).FirstErr())
@@ -86,7 +87,7 @@ func TestFetchTellsOfPurgedTombstones(t *testing.T) {
 func TestEmptyTailIsNoError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, sharedStore)
-		c.createTopic(1, map[string]*string{"segment.ms": new("1000")})
+		c.createTopic(1, map[string]*string{"segment.ms": new("1000"), "ottla.retention.wait.for.readers": new("false")})
 		d, producer := c.do(protocol.CreateTable, "t"), c.client(kgo.DisableIdempotentWrite())
 		c.ok(producer.ProduceSync(t.Context(), kgo.KeyStringRecord("a", "x")).FirstErr())
 		c.ok(producer.ProduceSync(t.Context(), kgo.StringRecord("no key")).FirstErr())

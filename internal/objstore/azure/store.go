@@ -76,7 +76,7 @@ func (s *store) Get(ctx context.Context, name string, off, n int64) (io.ReadClos
 	if err != nil {
 		return nil, s.explain(name, err)
 	}
-	return transfer.Exactly(response.Body, n), nil
+	return objstore.Exactly(response.Body, n), nil
 }
 
 // List implements [objstore.Store].

@@ -19,7 +19,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"ottla/internal/objstore"
-	"ottla/internal/objstore/transfer"
 )
 
 // A bucketStore is a [objstore.Store] in a bucket.
@@ -58,7 +57,7 @@ func (s *bucketStore) Get(ctx context.Context, name string, off, n int64) (io.Re
 	if err != nil {
 		return nil, s.explain(err)
 	}
-	return transfer.Exactly(r, n), nil
+	return objstore.Exactly(r, n), nil
 }
 
 // List implements [objstore.Store].
