@@ -46,7 +46,7 @@ func TestElectLongestLog(t *testing.T) {
 		}
 	}
 	for _, topic := range topics {
-		command(t, brokers[1].Addr(), "", "topic", "create", topic, "--replica-assignment", "1:2:3")
+		command(t, brokers[1].Addr(), "", "topic", "create", topic, "--replica-assignment", "1:2:3", "-c", "min.insync.replicas=1")
 	}
 	for id := 2; id <= 3; id++ { // each lacks what came after it had stopped
 		produce(fmt.Sprintf("before %d stopped\n", id))

@@ -169,6 +169,25 @@ func TestDeletedUserIsDisconnected(t *testing.T) {
 	})
 }
 
+func TestUserDeletesItself(t *testing.T) {
+	for _, sendsAgain := range []bool{false, true} {
+		withSessionNode(t, "", func(t *testing.T, n sessionNode) {
+			c := n.connect(clientsAt, "app", n.setPassword("root", "p"))
+			req := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "root", Mechanism: 1}}}
+			if code := n.call(c, req).(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode; code != 0 {
+				t.Fatal(kerr.ErrorForCode(code))
+			}
+			if !sendsAgain {
+				time.Sleep(5 * time.Second)
+			} else if _, err := c.Call(t.Context(), req); err == nil {
+				t.Error("a request of the deleted user was served")
+			}
+			synctest.Wait()
+			wantOpen(t, false, map[string]*transport.Client{"its own": c})
+		})
+	}
+}
+
 func TestRemovedPlainUserIsDisconnected(t *testing.T) {
 	withSessionNode(t, "", func(t *testing.T, n sessionNode) {
 		eve := n.connect(clientsAt, "app", plain.Auth{User: "eve", Pass: "p"}.AsMechanism())

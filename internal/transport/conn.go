@@ -63,8 +63,9 @@ type Conn struct {
 	inHandler  atomic.Bool  // the reader is in the call of the Handler
 	lastActive atomic.Int64 // UnixNano of the last request
 
-	session    atomic.Pointer[session] // nil until a login by SASL is complete
-	claimsNode atomic.Bool             // the peer has sent a request as a node; see servesCluster
+	session     atomic.Pointer[session] // nil until a login by SASL is complete
+	claimsNode  atomic.Bool             // the peer has sent a request as a node; see servesCluster
+	altersUsers atomic.Bool             // the last request may delete the session's own user; see DisconnectRevoked
 
 	reservations atomic.Int32 // of its unanswered requests; see Request.Reserve
 
@@ -291,7 +292,9 @@ func (c *Conn) handle(s *slot, body []byte) error {
 		return err
 	}
 	ctx := c.peer.introduce(c, s)
-	c.applySession(&s.req)
+	if err := c.applySession(&s.req); err != nil {
+		return err
+	}
 	s.handling = time.Now()
 	if s.response = c.peer.login.answer(c, s.req.Body); s.response == nil {
 		c.inHandler.Store(true)

@@ -22,14 +22,32 @@ type session struct {
 	who       *sasl.Identity
 }
 
+// revokedGrace is how long a connection outlasts credentials that it may have deleted itself.
+const revokedGrace = 3 * time.Second
+
 // DisconnectRevoked closes the connections whose credentials [Logins].Revoked reports, also if a
 // request waits on them. Call it after each change of credentials.
 func (s *Server) DisconnectRevoked() {
 	for _, c := range s.connections() {
-		if err := c.revoked(); err != nil && !c.servesCluster() {
-			c.fail(refuse(reasonRevoked, "%w", err))
+		switch why := c.mustEnd(); {
+		case why == nil:
+		case c.altersUsers.Load():
+			// A user that deletes itself must get the response. Its client would otherwise retry, fail
+			// to authenticate, and report a deletion as failed that has succeeded. No further request
+			// is served meanwhile; see applySession.
+			time.AfterFunc(revokedGrace, func() { c.fail(why) })
+		default:
+			c.fail(why)
 		}
 	}
+}
+
+// mustEnd returns the reason to close a connection whose credentials have been deleted, or nil.
+func (c *Conn) mustEnd() error {
+	if err := c.revoked(); err != nil && !c.servesCluster() {
+		return refuse(reasonRevoked, "%w", err)
+	}
+	return nil
 }
 
 // revoked returns why the connection's session must end, or nil.
@@ -57,20 +75,27 @@ func (c *Conn) servesCluster() bool {
 }
 
 // applySession notes a request that only nodes send, and keeps a long poll within the lifetime of
-// the session's token.
+// the session's token. An error ends the connection.
 //
 // The connection stays open when the token expires, because KIP-368 lets an idle client
 // authenticate again with its next request. Any other request ends it then; see [login.admit].
-func (c *Conn) applySession(r *Request) {
+func (c *Conn) applySession(r *Request) error {
 	l := &c.peer.login
 	if l.rules == nil {
-		return
+		return nil
+	}
+	// The flag changes before the check. So either the check sees a deletion, or DisconnectRevoked
+	// sees the new flag.
+	if c.altersUsers.Swap(mayAlterUsers(r)) {
+		if why := c.mustEnd(); why != nil {
+			return why
+		}
 	}
 	if l.rules.AmongNodes && !c.claimsNode.Load() && onlyNodesSend(r) {
 		c.claimsNode.Store(true)
 	}
 	if l.who == nil || l.who.Expires.IsZero() {
-		return
+		return nil
 	}
 	switch req := r.Body.(type) {
 	case *kmsg.FetchRequest:
@@ -78,6 +103,13 @@ func (c *Conn) applySession(r *Request) {
 	case *kmsg.ShareFetchRequest:
 		req.MaxWaitMillis = min(req.MaxWaitMillis, millisUntil(l.who.Expires))
 	}
+	return nil
+}
+
+// mayAlterUsers reports whether a request can delete a SCRAM user, or a PLAIN user of a listener.
+func mayAlterUsers(r *Request) bool {
+	key := kmsg.Key(r.API.Key)
+	return key == kmsg.AlterUserSCRAMCredentials || key == kmsg.IncrementalAlterConfigs || key == kmsg.AlterConfigs
 }
 
 // onlyNodesSend reports whether a request has the client id of a node, or an API that only nodes

@@ -71,6 +71,7 @@ func (w *shareWorld) beat(member string, epoch int32, topics ...string) *kmsg.Sh
 func (w *shareWorld) converge() {
 	for range 3 {
 		w.persist(w.ask)
+		w.persist(w.ask) // a new partition's start offset is a task of its own
 		w.advance(time.Second)
 		if g := w.group(); g != nil {
 			for _, id := range g.sorted() {

@@ -144,7 +144,7 @@ func Alerts() []Alert {
 			"A mirror cannot follow its source, or its partitions are blocked",
 			"A failover loses what it has not copied. `ottla cluster health` names the mirror and the error. The mirror continues by itself once the cause has gone."},
 		{"OttlaMirrorIncomplete", bySeverity, ofCluster(health.MirrorIncomplete), "5m",
-			"A mirror may have missed tombstones, or its source is a stale mirror",
+			"A mirror may have missed tombstones or transaction markers, or copies a stale mirror",
 			"The copy may have deleted keys or aborted records, or lack records that its lag in offsets does not show. A promotion is refused. `ottla cluster health` names the partitions and the remedy."},
 		{"OttlaMirrorLag", bySeverity, ofCluster(health.MirrorLag), "1m",
 			"A mirror lags by half of the source's retention",

@@ -216,6 +216,7 @@ func TestHealth(t *testing.T) {
 		{Mirrors: []protocol.MirrorStatus{{Problems: []string{"Bad."}, Partitions: []protocol.MirrorPartition{
 			{Problem: protocol.SourceTruncated}, {Problem: protocol.SourceRecreated}, {Problem: protocol.SourceDeleted},
 			{Problem: protocol.MirrorBlocked}, {Problem: protocol.MirrorBlocked}, {Problem: protocol.LagNearsLimit}, {Problem: protocol.LateWrites},
+			{Problem: protocol.MissedTombstones}, {Problem: protocol.SourceStale},
 		}}}},
 	} {
 		for _, p := range health.Problems(f) {
