@@ -53,7 +53,8 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 	}
 	m := new(member)
 	m.mu.assigned = map[topicpartition.ByName]bool{}
-	// If retention has passed a committed offset, --offset end would skip the records that are left.
+	// If retention has passed a committed offset, --offset end would skip the records that are
+	// left.
 	opts = append(opts, kgo.ConsumeStartOffset(first), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topicsOf(plan)...),
 		kgo.AutoCommitMarks(), kgo.OnPartitionsAssigned(m.given), kgo.OnPartitionsRevoked(m.taken), kgo.OnPartitionsLost(m.lost))...)

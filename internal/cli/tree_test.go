@@ -289,7 +289,7 @@ ssl.key.password  ****   used
 	if diff := cmp.Diff(want, stdout); code != 0 || diff != "" {
 		t.Errorf("code %d, %s", code, diff)
 	}
-	if want := "2 used, 1 ignored, 1 unknown; ottla starts with this configuration\n"; stderr != want {
+	if want := "2 used, 1 ignored, 1 unknown; ottla starts with this configuration\n"; !strings.HasSuffix(stderr, want) || !strings.Contains(stderr, "(min.insync.replicas=1)\n") {
 		t.Errorf("stderr %q", stderr)
 	}
 	code, stdout, _ = run(t, "", "config", "show", file, "--no-env", "--set", "num.partitions=5")

@@ -100,7 +100,8 @@ func TestMissedTombstone(t *testing.T) {
 	})
 }
 
-// TestNoTombstoneMissed has gaps in a first copy that takes many responses, and after a short pause.
+// TestNoTombstoneMissed has gaps in a first copy that takes many responses, and after a short
+// pause.
 func TestNoTombstoneMissed(t *testing.T) {
 	withEachSource(t, func(a, b *cluster) {
 		t := a.t

@@ -109,7 +109,8 @@ type sourcePartition struct {
 	// undeletable is the offset down to which the source can take back its deletions. It comes with
 	// start, and is that if the source cannot.
 	undeletable int64
-	// isCopy says that a mirror of the source copies the partition. It and upstream come with start.
+	// isCopy says that a mirror of the source copies the partition. It and upstream come with
+	// start.
 	isCopy   bool
 	upstream protocol.Upstream
 	err      error // why there is no leader, or an offset is missing

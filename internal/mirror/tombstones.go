@@ -63,8 +63,8 @@ func (c *copier) noteHarmless(run *run) {
 // marker of an earlier record in the log.
 func (c *copier) mayHaveMissed(m *metadata.Mirrored, offset int64, run *run) bool {
 	source := c.sourceCleanup()
-	// Compaction removes a record delete.retention.ms before its tombstone. So for that long after a
-	// copy has begun, the tombstones that go are of records which it never had.
+	// Compaction removes a record delete.retention.ms before its tombstone. So for that long after
+	// a copy has begun, the tombstones that go are of records which it never had.
 	isYoung := beganEmpty(m) && time.Since(time.UnixMilli(m.SinceMs)) < source.deleteRetention
 	if c.marks.Purged > max(offset, c.p.flaws().HarmlessBelow) {
 		if !isYoung || c.marks.Purged > m.Begin {

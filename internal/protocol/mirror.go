@@ -168,7 +168,7 @@ type SourceACL struct {
 //   - claiming: the log ends at End, so that the topic is released unless that is 0
 //   - claimed: no report has taken the topic over in time, so that it is released
 //   - truncating: all replicas have truncated, so that mirroring may begin
-//   - mirroring: the leader epoch is to be above SourceEpoch, and Diverged and Flaws are to be stored
+//   - mirroring: the leader epoch is to be above SourceEpoch; Diverged and Flaws are to be stored
 //   - stopping: the log is replicated up to Reset, so that it may become writable
 type MirrorStep struct {
 	TopicID     [16]byte

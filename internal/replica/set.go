@@ -28,7 +28,8 @@ import (
 type Config struct {
 	Log               storage.LogConfig
 	MinInSyncReplicas int
-	// MinISRByFactor raises MinInSyncReplicas to what suits each partition, see [metadata.MinISROf].
+	// MinISRByFactor raises MinInSyncReplicas to what suits each partition, see
+	// [metadata.MinISROf].
 	MinISRByFactor bool
 	// DurableAcks is ottla.acks.durable, see [state.DiskWait].
 	DurableAcks bool

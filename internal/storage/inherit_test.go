@@ -24,7 +24,7 @@ var afterReopening = map[string]string{
 	"Log.inherit": `integrity.state remote.start epochs.cache producers.reset producers.mu segments.arrivals`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact remote.compactTo compaction.leases`,
-	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate flushing identifying swapping queued flushErr mu.Mutex
+	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate heldBack flushing identifying swapping queued flushErr mu.Mutex
 		segments.mu segments.truncations unwritten.queued unwritten.holdsAppenders epochs.recovering remote.mu compaction.mu compaction.purging
 		integrity.changing integrity.saving integrity.repairs`,
 }

@@ -32,9 +32,9 @@ func (s *Server) DisconnectRevoked() {
 		switch why := c.mustEnd(); {
 		case why == nil:
 		case c.altersUsers.Load():
-			// A user that deletes itself must get the response. Its client would otherwise retry, fail
-			// to authenticate, and report a deletion as failed that has succeeded. No further request
-			// is served meanwhile; see applySession.
+			// A user that deletes itself must get the response. Its client would otherwise retry,
+			// fail to authenticate, and report a deletion as failed that has succeeded. No further
+			// request is served meanwhile; see applySession.
 			time.AfterFunc(revokedGrace, func() { c.fail(why) })
 		default:
 			c.fail(why)

@@ -13,7 +13,7 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "audit auth auth/acl auth/sasl config observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin":             "audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
 	"admin/debugbundle": "admin admin/mirrors config",
@@ -21,7 +21,7 @@ var mayImport = map[string]string{
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
 	"admin/rawlog":      "admin record",
-	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
+	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config metadata objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
 	"admin/tables":      "admin protocol",
 	"admin/topiccopy":   "admin admin/rawlog admin/schemas config config/foreign protocol schema",
@@ -36,7 +36,7 @@ var mayImport = map[string]string{
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
 		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost broker/holds",
-	"broker/autocreate": "auth errcode metadata host/view protocol/records",
+	"broker/autocreate": "auth config errcode metadata host/view protocol/records",
 	"errcode":           "protocol quorum record replica storage tiered tiered/state transport",
 	"broker/holds":      "auth config controller/client coordinator coordinator/share metadata host/view protocol protocol/records storage",
 	"broker/hosting": "broker/autocreate config errcode coordinator/runner metadata host/network host/view protocol " +
@@ -95,7 +95,7 @@ var mayImport = map[string]string{
 		"transport",
 	"host/logdirs": "capacity config host/view protocol storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
-	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl errcode config metadata metadata/initialusers host/view " +
+	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
 	"node/status": "audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +

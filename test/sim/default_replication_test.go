@@ -113,8 +113,8 @@ func TestDefaultFactorWhileForming(t *testing.T) {
 	})
 }
 
-// TestDefaultFactorWaitsForBrokers: beside three controllers, a topic waits for a broker that starts
-// a little later than the others.
+// TestDefaultFactorWaitsForBrokers: beside three controllers, a topic waits for a broker that
+// starts a little later than the others.
 func TestDefaultFactorWaitsForBrokers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

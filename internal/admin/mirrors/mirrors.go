@@ -91,8 +91,8 @@ func (c *Client) Create(ctx context.Context, spec protocol.MirrorSpec, dryRun bo
 	return c.alter(ctx, &protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: dryRun})
 }
 
-// CreateWithSchemas is [Client.Create] for a user who has not said what follows. Schemas then follow
-// if the source has a registry. It fails if that has schemas which cannot follow.
+// CreateWithSchemas is [Client.Create] for a user who has not said what follows. Schemas then
+// follow if the source has a registry. It fails if that has schemas which cannot follow.
 func (c *Client) CreateWithSchemas(ctx context.Context, spec protocol.MirrorSpec, dryRun bool) error {
 	return c.alter(ctx, &protocol.AlterMirrorRequest{Op: protocol.CreateMirror, Spec: spec, ValidateOnly: dryRun, DefaultSchemas: true})
 }

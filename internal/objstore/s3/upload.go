@@ -17,8 +17,8 @@ import (
 // abortTimeout limits the cleanup of a failed multipart upload, which can delay a shutdown.
 const abortTimeout = 2 * time.Second
 
-// Put implements [objstore.Store]. Each request with data has a signed Content-MD5 header. That replaces
-// minio-go's chunked payload signature, which some services do not accept.
+// Put implements [objstore.Store]. Each request with data has a signed Content-MD5 header. That
+// replaces minio-go's chunked payload signature, which some services do not accept.
 func (s *bucketStore) Put(ctx context.Context, name string, data io.ReaderAt, size int64) error {
 	client, err := s.connect(ctx)
 	if err != nil {

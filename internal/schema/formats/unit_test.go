@@ -11,8 +11,8 @@ import (
 	"ottla/internal/schema/protobuf"
 )
 
-// TestUnits changes the unit of a field f in each format. The annotations are those that Confluent's
-// converters for Kafka Connect write.
+// TestUnits changes the unit of a field f in each format. The annotations are those that
+// Confluent's converters for Kafka Connect write.
 func TestUnits(t *testing.T) {
 	const connectDecimal, debezium = "org.apache.kafka.connect.data.Decimal", "io.debezium.time."
 	inAvro := func(format string, args ...any) schema.Schema {

@@ -159,8 +159,8 @@ func (m *mirrored) mayDifferAt(offset int64) bool {
 	return m.from.unclean || m.source.history.beyondBudget || m.sourceMayTruncate() && (!m.caughtUp || m.from.mayStartAfter(offset))
 }
 
-// mayReportMiss reports whether a copy may say that it has missed tombstones. The source's marks also
-// rise when it forgets leader epochs, or loses their file. The history is locked.
+// mayReportMiss reports whether a copy may say that it has missed tombstones. The source's marks
+// also rise when it forgets leader epochs, or loses their file. The history is locked.
 func (m *mirrored) mayReportMiss() bool {
 	const keptEpochs = 16
 	h := m.source.history
