@@ -34,8 +34,8 @@ func (c *cluster) expectUnpermitted(text string, want bool) {
 	}
 }
 
-// TestUnpermittedDeadLetters: the revocation leaves what release 0.11.0 has accepted, which is a
-// setting with an owner who may not write its topic.
+// TestUnpermittedDeadLetters: a revocation leaves a stored setting whose owner may not write its
+// topic.
 func TestUnpermittedDeadLetters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, ctx := newCluster(t, 1, 1, nil), t.Context()

@@ -11,7 +11,7 @@ import (
 )
 
 // corruptTopicID gives partition 0 of a topic another topic id, and removes the checksum that would
-// repair it. Apache Kafka and release 0.9.0 write none.
+// repair it. Apache Kafka writes none.
 func corruptTopicID(r *run, s step) {
 	damage(r, s, r.target(s), harm{replicas: true}, func(m *machine, _ *rand.Rand) string {
 		dir := partitionDir(m, s.text("topic"))
