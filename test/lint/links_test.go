@@ -21,29 +21,7 @@ var (
 // TestLinks checks that the links of all Markdown files lead to files and headings that there are,
 // and that a reader finds each page of docs from the README.
 func TestLinks(t *testing.T) {
-	repository := os.DirFS(root)
-	pages := map[string]string{"llms.txt": ""} // path to text
-	err := fs.WalkDir(repository, ".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == "testdata" || path != "." && strings.HasPrefix(d.Name(), ".")):
-			return fs.SkipDir
-		case strings.HasSuffix(path, ".md"):
-			pages[path] = ""
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name := range pages {
-		text, err := fs.ReadFile(repository, name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages[name] = string(text)
-	}
+	pages := readPages(t)
 	links := map[string][]string{} // to other pages
 	for name, text := range pages {
 		for _, m := range linked.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
@@ -75,6 +53,34 @@ func TestLinks(t *testing.T) {
 			t.Errorf("no link leads from README.md to %s", name)
 		}
 	}
+}
+
+// readPages returns the text of llms.txt and of every Markdown file, by slash path from the root.
+func readPages(t *testing.T) map[string]string {
+	repository := os.DirFS(root)
+	pages := map[string]string{"llms.txt": ""}
+	err := fs.WalkDir(repository, ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == "testdata" || path != "." && strings.HasPrefix(d.Name(), ".")):
+			return fs.SkipDir
+		case strings.HasSuffix(path, ".md"):
+			pages[path] = ""
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range pages {
+		text, err := fs.ReadFile(repository, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages[name] = string(text)
+	}
+	return pages
 }
 
 // anchors returns the names that GitHub gives to the headings of a page.
