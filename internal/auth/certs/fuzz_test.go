@@ -55,14 +55,14 @@ func FuzzStores(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		kind, err := formatOf(data)
+		kind, err := formatOf(data, "store")
 		if err != nil {
 			return
 		}
 		if private, found, err := kind.keys(data, password, password); err == nil {
 			_, _ = new(Store).own(private, found)
 		}
-		_, _, _ = kind.trusted(data, "")
+		_, _, _ = kind.trusted(data, password)
 	})
 }
 

@@ -17,19 +17,19 @@ import (
 type format interface {
 	// keys returns the private key and the certificates beside it, in any order.
 	keys(data []byte, storePassword, keyPassword string) (crypto.PrivateKey, []*x509.Certificate, error)
-	// trusted returns the trusted certificates, and a sentence for each that cannot be read.
-	trusted(data []byte, password string) (certificates []*x509.Certificate, unreadable []string, err error)
+	// trusted returns the trusted certificates, and a sentence for each that is left out.
+	trusted(data []byte, password string) (certificates []*x509.Certificate, warnings []string, err error)
 }
 
-// formatOf tells a store's kind by its first bytes.
-func formatOf(data []byte) (format, error) {
+// formatOf tells a store's kind by its first bytes. path is where they come from.
+func formatOf(data []byte, path string) (format, error) {
 	switch {
 	case isPEM(data):
 		return pemStore{}, nil
 	case len(data) >= 4 && [4]byte(data) == jksMagic:
 		return jksStore{}, nil
 	case len(data) > 0 && data[0] == 0x30: // a SEQUENCE of ASN.1
-		return pkcs12Store{}, nil
+		return pkcs12Store{path}, nil
 	}
 	return nil, errors.New("it is neither PEM, PKCS12 nor JKS; keytool -importkeystore -deststoretype PKCS12 converts what Java can read")
 }
@@ -56,7 +56,7 @@ func (s *Store) loadKeys() (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", at, err)
 	}
-	kind, err := formatOf(data)
+	kind, err := formatOf(data, path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", from, err)
 	}
@@ -88,6 +88,22 @@ func (s *Store) readKeyStore(path string) ([]byte, error) {
 	return slices.Concat(key, []byte("\n"), chain), errors.Join(keyErr, chainErr)
 }
 
+var errNoCertificate = errors.New("none of its certificates belongs to its private key")
+
+// certificatesOfKey returns the certificates that belong to a private key.
+func certificatesOfKey(private crypto.PrivateKey, all []*x509.Certificate) (own []*x509.Certificate) {
+	signer, ok := private.(crypto.Signer)
+	if !ok {
+		return nil
+	}
+	for _, c := range all {
+		if public, ok := c.PublicKey.(interface{ Equal(crypto.PublicKey) bool }); ok && public.Equal(signer.Public()) {
+			own = append(own, c)
+		}
+	}
+	return own
+}
+
 // own puts the certificates behind the one of the private key in the order of who signed whom, and
 // leaves out the others.
 func (s *Store) own(private crypto.PrivateKey, certificates []*x509.Certificate) (*tls.Certificate, error) {
@@ -95,14 +111,11 @@ func (s *Store) own(private crypto.PrivateKey, certificates []*x509.Certificate)
 	if !ok {
 		return nil, errors.New("its private key is of a kind that TLS does not use: make one with RSA or EC")
 	}
-	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
-	if !ok {
-		return nil, errors.New("its private key is of a kind that TLS does not use: make one with RSA or EC")
+	own := certificatesOfKey(private, certificates)
+	if len(own) == 0 {
+		return nil, errNoCertificate
 	}
-	next := slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
-	if next < 0 {
-		return nil, errors.New("none of its certificates belongs to its private key")
-	}
+	next := slices.Index(certificates, own[0])
 	out := &tls.Certificate{PrivateKey: patientSigner{signer, make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}, Leaf: certificates[next]}
 	certificates = slices.Clone(certificates)
 	for next >= 0 {
@@ -135,18 +148,18 @@ func (s *Store) loadTrusted() (trustStore, error) {
 			return trustStore{}, fmt.Errorf("%s: %w", at, err)
 		}
 	}
-	kind, err := formatOf(data)
+	kind, err := formatOf(data, path)
 	if err != nil {
 		return trustStore{}, fmt.Errorf("%s: %w", from, err)
 	}
-	certificates, unreadable, err := kind.trusted(data, s.settings.get("ssl.truststore.password", ""))
+	certificates, warnings, err := kind.trusted(data, s.settings.get("ssl.truststore.password", ""))
 	if err == nil && len(certificates) == 0 {
 		err = errors.New("it has no trusted certificate that can be read; keytool -importcert adds one")
 	}
 	if err != nil {
 		return trustStore{}, fmt.Errorf("%s: %w", from, err)
 	}
-	for _, why := range unreadable {
+	for _, why := range warnings {
 		s.warnings = append(s.warnings, from+": "+why)
 	}
 	return newTrustStore(certificates), nil

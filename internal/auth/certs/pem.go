@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/youmark/pkcs8"
+
 	"ottla/internal/base/textfile"
 )
 
@@ -88,7 +90,7 @@ func PrivateKey(text []byte, password, setting string) (crypto.PrivateKey, error
 
 func (b block) key(password, setting string) (crypto.PrivateKey, error) {
 	if strings.Contains(b.body, "Proc-Type:") {
-		return nil, errors.New("its private key is encrypted in a form that Kafka does not read either; openssl pkcs8 -topk8 converts it")
+		return nil, errors.New("its private key is encrypted in a form that Kafka does not read either; " + convertKey)
 	}
 	der, err := b.der()
 	if err != nil {
@@ -103,13 +105,35 @@ func (b block) key(password, setting string) (crypto.PrivateKey, error) {
 		if password == "" {
 			return nil, errors.New("its private key is encrypted: set " + setting)
 		}
-		key, err := decryptKey(der, newSecret(password))
-		if errors.Is(err, errPassword) {
-			return nil, fmt.Errorf("its private key cannot be decrypted; is %s right?", setting)
-		}
-		return key, err
+		return decryptKey(der, password, setting)
 	}
 	return parsePKCS8(der)
+}
+
+// convertKey is the remedy for a key that is encrypted in an unsupported way.
+const convertKey = "replace the key with the output of: openssl pkcs8 -topk8 -provider default -provider legacy -in FILE"
+
+// scryptOID is the object identifier of scrypt, as it stands in a key that is encrypted with it.
+var scryptOID = []byte("\x06\x09\x2b\x06\x01\x04\x01\xda\x47\x04\x0b")
+
+// decryptKey returns the key in an EncryptedPrivateKeyInfo of PKCS8.
+func decryptKey(der []byte, password, setting string) (key crypto.PrivateKey, err error) {
+	if bytes.Contains(der, scryptOID) { // the library would allocate as much memory as the key asks for
+		return nil, errors.New("its private key is encrypted with scrypt, which is not supported; " + convertKey)
+	}
+	defer func() {
+		if r := recover(); r != nil { // the library does not check the lengths of the IV and the ciphertext
+			key, err = nil, fmt.Errorf("its private key is corrupt (%v): restore it from a copy", r)
+		}
+	}()
+	key, err = pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
+	switch {
+	case err == nil:
+		return key, nil
+	case says(err, "incorrect password"): // the library says so of all that does not parse after decryption
+		return nil, fmt.Errorf("its private key cannot be decrypted; is %s right? If so, and it is an RSA or EC key, %s", setting, convertKey)
+	}
+	return nil, fmt.Errorf("its private key cannot be read (%w); %s", err, convertKey)
 }
 
 func (b block) certificate() (*x509.Certificate, error) {

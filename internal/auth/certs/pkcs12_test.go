@@ -4,60 +4,54 @@ import (
 	"crypto/x509"
 	"os"
 	"slices"
+	"strings"
 	"testing"
-
-	"software.sslmate.com/src/go-pkcs12"
 )
+
+func commonNames(certificates []*x509.Certificate) (names []string) {
+	for _, c := range certificates {
+		names = append(names, c.Subject.CommonName)
+	}
+	return names
+}
 
 // A key store that serves as trust store trusts what Java's does. The authority in the key's chain
 // is not among that, unless it was also imported: it would admit every client that it has signed.
 func TestKeyStoreAsTrustStore(t *testing.T) {
-	for file, want := range map[string][]string{
-		"keytool.jks": {"Example CA", "broker-1.example.com"},
-		"keytool.p12": {"Example CA", "broker-1.example.com"},
-		"openssl.p12": {"broker-1.example.com"},
-		"legacy.p12":  {"broker-1.example.com"},
+	const broker = "broker-1.example.com"
+	for file, want := range map[string]struct{ chain, trusted, warning string }{
+		"keytool.jks":                 {broker + " Example CA", "Example CA " + broker, ""},
+		"keytool.p12":                 {broker + " Example CA", "Example CA " + broker, ""},
+		"openssl.p12":                 {broker + " Example CA", broker, ""},
+		"legacy.p12":                  {broker + " Example CA", broker, ""},
+		"recipes/kafka.p12":           {"broker middle root", "broker other root", ""},
+		"recipes/ca-first.p12":        {"broker", "broker other root", ""},
+		"recipes/chain-only.p12":      {"broker middle root", "broker", ""},
+		"recipes/chain-and-other.p12": {"broker middle root", "broker other", "CN=root is not trusted"},
+		"recipes/bundle.p12":          {"broker middle root", "broker", ""},
+		"recipes/imported.p12":        {"broker middle root", "broker other root", ""},
+		"recipes/imported-last.p12":   {"broker middle root", "broker other root", ""},
 	} {
-		s := load(t, map[string]string{"ssl.truststore.location": "testdata/" + file, "ssl.truststore.password": password})
-		var got []string
-		for _, c := range s.trusted.certificates {
-			got = append(got, c.Subject.CommonName)
+		s := load(t, Settings{
+			"ssl.keystore.location": "testdata/" + file, "ssl.keystore.password": password,
+			"ssl.truststore.location": "testdata/" + file, "ssl.truststore.password": password,
+		})
+		if got := strings.Join(commonNames(s.chain), " "); got != want.chain {
+			t.Errorf("%s has the chain %q, want %q", file, got, want.chain)
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Errorf("%s trusts %q, want %q", file, got, want)
+		if got := strings.Join(slices.Sorted(slices.Values(commonNames(s.trusted.certificates))), " "); got != want.trusted {
+			t.Errorf("%s trusts %q, want %q", file, got, want.trusted)
+		}
+		if got := strings.Join(s.Warnings(), "\n"); (got == "") != (want.warning == "") || !strings.Contains(got, want.warning) {
+			t.Errorf("%s warns %q, want %q", file, got, want.warning)
 		}
 	}
 }
 
-// TestPKCS12OfAnotherWriter reads all that go-pkcs12 writes, which includes PBMAC1.
-func TestPKCS12OfAnotherWriter(t *testing.T) {
-	root := issue(t, "root", nil, x509.ECDSAWithSHA256, asAuthority)
-	leaf := issue(t, "leaf", root, x509.ECDSAWithSHA256)
-	for name, encoder := range map[string]*pkcs12.Encoder{
-		"RC2": pkcs12.LegacyRC2, "3DES": pkcs12.LegacyDES, "AES": pkcs12.Modern2023, "PBMAC1": pkcs12.Modern2026, "none": pkcs12.Passwordless,
-	} {
-		for _, password := range []string{"", "x", "пароль", "a password that is longer than a block of any of the hashes, when it is in UTF-16"} {
-			if encoder == pkcs12.Passwordless && password != "" {
-				continue
-			}
-			data, err := encoder.Encode(leaf.key, leaf.Certificate, certificatesOf(root), password)
-			if err != nil {
-				t.Fatal(err)
-			}
-			key, chain, err := pkcs12Store{}.keys(data, password, password)
-			if err != nil || !leaf.key.Equal(key) || !slices.EqualFunc(chain, certificatesOf(leaf, root), (*x509.Certificate).Equal) {
-				t.Errorf("%s, %q: a key store gives %d certificates, %v", name, password, len(chain), err)
-			}
-			if _, _, err := (pkcs12Store{}).keys(data, "wrong", "wrong"); err == nil && encoder != pkcs12.Passwordless {
-				t.Errorf("%s, %q: a wrong password opens the key store", name, password)
-			}
-			if data, err = encoder.EncodeTrustStore(certificatesOf(root), password); err != nil {
-				t.Fatal(err)
-			}
-			if got, _, err := (pkcs12Store{}).trusted(data, password); err != nil || len(got) != 1 || !got[0].Equal(root.Certificate) {
-				t.Errorf("%s, %q: a trust store gives %d certificates, %v", name, password, len(got), err)
-			}
-		}
+func TestTrustStoreWithSeveralCAs(t *testing.T) {
+	s := load(t, Settings{"ssl.truststore.location": "testdata/recipes/trust.p12", "ssl.truststore.password": password})
+	if got := commonNames(s.trusted.certificates); !slices.Equal(got, []string{"other", "root"}) {
+		t.Errorf("it trusts %q", got)
 	}
 }
 

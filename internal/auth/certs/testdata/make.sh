@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes the stores that the tests of package certs read, with keytool of OpenJDK 17 and openssl 3.0:
 #
-#     cd internal/certs/testdata && sh make.sh
+#     cd internal/auth/certs/testdata && sh make.sh
 #
 # Most of them hold the same certificate, of broker-1.example.com, or the authority that signed it.
 # They are valid for a hundred years. The password is changeit, that of the key in separate.jks is
@@ -37,15 +37,15 @@ openssl pkcs12 -export -nomac -certpbe aes-256-cbc -inkey plain.key -in broker.c
 openssl pkcs12 -export -keypbe NONE -certpbe NONE -inkey plain.key -in broker.crt -certfile ca.pem -passout pass:$pass -out unencrypted.p12
 openssl pkcs12 -export -macalg sha512 -keypbe PBE-SHA1-3DES -certpbe aes-128-cbc -inkey plain.key -in broker.crt -passout pass:pässwörd -out sha512.p12
 
-# The key in other schemes of encryption. ottla does not support the last one.
+# The key in other schemes of encryption. ottla supports only the first.
 encrypt() { # FILE OPTIONS
 	file=$1 && shift
 	openssl pkcs8 -topk8 -provider default -provider legacy -in plain.key -passout pass:$pass "$@" | cat - broker.crt > "$file"
 }
-for scheme in SHA1-3DES SHA1-2DES SHA1-RC2-40 SHA1-RC2-128 SHA1-RC4-40 SHA1-RC4-128 MD5-DES; do
-	encrypt "$(echo $scheme | tr '[:upper:]' '[:lower:]').pem" -v1 PBE-$scheme
-done
 encrypt pbes2-3des.pem -v2 des3 -v2prf hmacWithSHA1
+encrypt sha1-3des.pem -v1 PBE-SHA1-3DES
+encrypt sha1-rc2-40.pem -v1 PBE-SHA1-RC2-40
+encrypt md5-des.pem -v1 PBE-MD5-DES
 encrypt scrypt.pem -scrypt -scrypt_N 16 -scrypt_r 8 -scrypt_p 1
 encrypt camellia.pem -v2 camellia-128-cbc
 
