@@ -99,16 +99,33 @@ func (c *Config) unsignedTokens(listener string) []risk {
 // includes "requested", because a certificate that is accepted names a principal.
 func (c *Config) systemCAs() (out []risk) {
 	for _, l := range c.TLSListeners() {
-		s := c.TLS(l.Name)
-		hasTrustStore := strings.TrimSpace(s["ssl.truststore.location"]+s["ssl.truststore.certificates"]) != ""
-		if l.Own && s[clientAuthKey] != "none" && !hasTrustStore {
-			out = append(out, risk{
-				riskSystemCAs, c.nameAt(l.Name, clientAuthKey),
-				"listener " + l.Name + " has no trust store, so it would accept a client certificate of any public CA", "set ssl.truststore.location",
-			})
+		if l.Own {
+			out = append(out, c.systemCAsAt(l.Name)...)
 		}
 	}
 	return out
+}
+
+func (c *Config) systemCAsAt(listener string) []risk {
+	s := c.TLS(listener)
+	if s[clientAuthKey] == "none" || strings.TrimSpace(s["ssl.truststore.location"]+s["ssl.truststore.certificates"]) != "" {
+		return nil
+	}
+	return []risk{{
+		riskSystemCAs, c.nameAt(listener, clientAuthKey),
+		"listener " + listener + " has no trust store, so it would accept a client certificate of any public CA", "set ssl.truststore.location",
+	}}
+}
+
+// CheckClientTrust returns an error if a listener would trust the system's CAs for its clients, and
+// that risk is not accepted. It is for stored dynamic settings, which may not have passed
+// [Config.CheckNewRisks] with the node's present file.
+func (c *Config) CheckClientTrust(listener string) error {
+	own := slices.ContainsFunc(c.Listeners(), func(l Endpoint) bool { return l.Name == listener })
+	if refusals := c.unaccepted(c.systemCAsAt(listener)); own && len(refusals) > 0 {
+		return fmt.Errorf("%s; %s in the node's file", refusals[0].Why, refusals[0].Advice)
+	}
+	return nil
 }
 
 // ignoredClientAuth finds where ssl.client.auth=required would let in clients without certificates.

@@ -110,9 +110,17 @@ func (s *Certificates) Watch(ctx context.Context) error {
 }
 
 // Configure has the certificates follow dynamic settings. It reads no file itself.
+//
+// Settings that would have a listener trust the system's CAs are not followed. A broker refuses
+// such a change, but it may have gone to a controller, or the node's file may have changed since.
 func (s *Certificates) Configure() {
+	c := s.view.Config()
 	for name, keeper := range s.keepers {
-		keeper.Want(s.view.Config().TLS(name))
+		if err := c.CheckClientTrust(name); err != nil {
+			s.logger.Error("the dynamic TLS settings of a listener cannot be used; the old ones stay in force", "listener", name, "error", err)
+			continue
+		}
+		keeper.Want(c.TLS(name))
 	}
 	select {
 	case s.newSettings <- struct{}{}:
