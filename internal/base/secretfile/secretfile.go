@@ -5,6 +5,7 @@ package secretfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -14,10 +15,7 @@ import (
 )
 
 // Create writes a new file. If the path exists, it returns [fs.ErrExist] and changes nothing. Of
-// concurrent calls for one path, only one succeeds.
-//
-// On a file system without hard links, such as FAT or a mounted bucket, a crash can leave the new
-// file empty.
+// concurrent calls for one path, only one succeeds. The file system must support hard links.
 func Create(path string, data []byte) error {
 	return write(path, bytes.NewReader(data), renameExclusive)
 }
@@ -47,29 +45,14 @@ func write(path string, contents io.Reader, rename func(from, to string) error) 
 // renameExclusive renames a file unless the new name exists. Unlike rename(2), link(2) checks that
 // atomically.
 func renameExclusive(from, to string) error {
-	if err := os.Link(from, to); err != nil {
-		// Systems differ in how they report a lack of hard links. Any other cause recurs.
-		return renameOverPlaceholder(from, to)
-	}
-	return os.Remove(from)
-}
-
-// renameOverPlaceholder is renameExclusive without hard links. An empty file reserves the name.
-func renameOverPlaceholder(from, to string) error {
-	placeholder, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err := os.Link(from, to)
 	if errors.Is(err, fs.ErrExist) {
 		return fs.ErrExist
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%w (the file system must support hard links, which FAT and mounted buckets do not; write to a local disk, then copy the file)", err)
 	}
-	if err = placeholder.Close(); err == nil {
-		err = os.Rename(from, to)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(to))
-	}
-	return nil
+	return os.Remove(from)
 }
 
 // Restrict leaves only its owner's access to the regular file that w is, as after a shell's

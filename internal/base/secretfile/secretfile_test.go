@@ -12,9 +12,6 @@ import (
 	"testing"
 )
 
-// exclusive has the two ways in which Create gives a file its name.
-var exclusive = map[string]func(from, to string) error{"hard link": renameExclusive, "placeholder": renameOverPlaceholder}
-
 func TestCreateAndReplace(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "secret")
@@ -31,35 +28,27 @@ func TestCreateAndReplace(t *testing.T) {
 
 // Another writer creates the file after this one has begun, and keeps it.
 func TestCreateLosesRace(t *testing.T) {
-	for name, rename := range exclusive {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			path := filepath.Join(dir, "secret")
-			err := write(path, halting("loser", func() error {
-				check(t, write(path, strings.NewReader("winner"), rename))
-				return io.EOF
-			}), rename)
-			if !errors.Is(err, fs.ErrExist) {
-				t.Errorf("the slower writer gets %v", err)
-			}
-			wantFiles(t, dir, map[string]string{"secret": "winner"})
-		})
+	dir := t.TempDir()
+	path := filepath.Join(dir, "secret")
+	err := write(path, halting("loser", func() error {
+		check(t, write(path, strings.NewReader("winner"), renameExclusive))
+		return io.EOF
+	}), renameExclusive)
+	if !errors.Is(err, fs.ErrExist) {
+		t.Errorf("the slower writer gets %v", err)
 	}
+	wantFiles(t, dir, map[string]string{"secret": "winner"})
 }
 
 func TestCreateFollowsNoSymlink(t *testing.T) {
-	for name, rename := range exclusive {
-		t.Run(name, func(t *testing.T) {
-			path, elsewhere := filepath.Join(t.TempDir(), "secret"), t.TempDir()
-			if err := os.Symlink(filepath.Join(elsewhere, "target"), path); err != nil {
-				t.Skip(err)
-			}
-			if err := write(path, strings.NewReader("secret"), rename); !errors.Is(err, fs.ErrExist) {
-				t.Errorf("got %v", err)
-			}
-			wantFiles(t, elsewhere, nil)
-		})
+	path, elsewhere := filepath.Join(t.TempDir(), "secret"), t.TempDir()
+	if err := os.Symlink(filepath.Join(elsewhere, "target"), path); err != nil {
+		t.Skip(err)
 	}
+	if err := write(path, strings.NewReader("secret"), renameExclusive); !errors.Is(err, fs.ErrExist) {
+		t.Errorf("got %v", err)
+	}
+	wantFiles(t, elsewhere, nil)
 }
 
 // A write stops halfway. The path is unchanged at that moment, which is what a crash would leave,
@@ -91,14 +80,6 @@ func TestInterruptedWrite(t *testing.T) {
 			wantFiles(t, dir, c.before)
 		})
 	}
-}
-
-func TestFailedRenameLeavesNoPlaceholder(t *testing.T) {
-	dir := t.TempDir()
-	if err := renameOverPlaceholder(filepath.Join(dir, "gone"), filepath.Join(dir, "secret")); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("got %v", err)
-	}
-	wantFiles(t, dir, nil)
 }
 
 // halting returns a reader of text, which then ends with the error of halt.
