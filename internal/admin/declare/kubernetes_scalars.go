@@ -2,17 +2,9 @@ package declare
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
-)
-
-// The words that only YAML 1.1, which Kubernetes reads, takes for booleans.
-var (
-	trueWords  = strings.Fields("y Y yes Yes YES on On ON")
-	falseWords = strings.Fields("n N no No NO off Off OFF")
 )
 
 // asKubernetes returns a scalar as an operator gets it from Kubernetes, which converts YAML to
@@ -28,7 +20,8 @@ func (v value) asKubernetes() value {
 	case bool, int, int64, uint64:
 		v.node = stringNode(fmt.Sprint(scalar))
 	case string:
-		if isTrue := slices.Contains(trueWords, scalar); v.node.Style == 0 && (isTrue || slices.Contains(falseWords, scalar)) {
+		// Kubernetes reads YAML 1.1. The library applies its booleans when it decodes into a bool.
+		if isTrue := false; v.node.Style == 0 && v.node.Decode(&isTrue) == nil {
 			v.node = stringNode(strconv.FormatBool(isTrue))
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ottla/internal/base/humanize"
 	"ottla/internal/base/textfile"
 )
 
@@ -126,9 +125,6 @@ func sameFile(a, b string) bool {
 
 // readText reads the YAML documents of one file.
 func (f *Files) readText(name, text string) error {
-	if countEntries(text) > maxEntries {
-		return fmt.Errorf("%s has more than %s keys and list items; split it into files", name, humanize.Count(maxEntries))
-	}
 	in, empty := &file{name: name}, true
 	expanded := expansion{sizes: map[*yaml.Node]int{}}
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {

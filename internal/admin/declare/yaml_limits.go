@@ -3,7 +3,6 @@ package declare
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -11,79 +10,14 @@ import (
 	"ottla/internal/base/humanize"
 )
 
-// The limits of one file. The parser builds a node of 160 bytes for each key and value, however
-// short, and has no limit of its own.
+// The limits of one file, beside that of its size.
 const (
-	// maxEntries bounds the keys and list items. An export of topics has fewer in 16 MiB.
-	maxEntries = 1_000_000
 	// maxExpandedNodes bounds the nodes once each alias is replaced by its anchor's value. A scalar
 	// counts once more for each bytesPerNode.
-	maxExpandedNodes, bytesPerNode = 4 * maxEntries, 64
+	maxExpandedNodes, bytesPerNode = 4_000_000, 64
 	// maxErrors is how many errors are listed, and maxCauseBytes the length of each.
 	maxErrors, maxCauseBytes = 20, 600
 )
-
-// blockHeader matches a line that starts a literal or folded scalar. Its group is the indentation
-// of the key.
-var blockHeader = regexp.MustCompile(`^([ -]*)(?:[^#]*: +)?[|>][-+1-9]{0,2}\s*$`)
-
-// countEntries estimates the keys and list items of a text without parsing it. It skips block
-// scalars, in which an export has its schemas.
-func countEntries(text string) int {
-	var c entryCounter
-	blockIndent := -1 // lines that are indented further belong to a block scalar
-	for line := range strings.Lines(text) {
-		content := strings.TrimLeft(line, " \r\n")
-		if content == "" || blockIndent >= 0 && len(line)-len(content) > blockIndent {
-			continue
-		}
-		c.scan(content)
-		if blockIndent = -1; strings.ContainsAny(content, "|>") {
-			if header := blockHeader.FindStringSubmatch(line); header != nil {
-				blockIndent = len(header[1])
-			}
-		}
-	}
-	return c.entries
-}
-
-// An entryCounter counts the indicators that start an entry.
-type entryCounter struct {
-	entries int
-	open    []byte // the brackets of the flow collections around this place
-	counted bool   // the next colon is that of an entry which a brace or comma has started
-}
-
-// scan counts those of a line, outside of double quotes and comments.
-func (c *entryCounter) scan(line string) {
-	const blanks = " \t\r\n"
-	isAt := func(i int, chars string) bool {
-		return i < 0 || i >= len(line) || strings.IndexByte(chars, line[i]) >= 0
-	}
-	for i := 0; i < len(line); i++ {
-		switch char := line[i]; {
-		case char == '#' && i == 0:
-			return
-		case char == '"' && isAt(i-1, " [{,:"):
-			for i++; i < len(line) && line[i] != '"'; i++ {
-				if line[i] == '\\' {
-					i++
-				}
-			}
-		case char == '[' || char == '{':
-			c.entries, c.open = c.entries+1, append(c.open, char)
-		case char == ']' || char == '}':
-			c.open = c.open[:max(len(c.open)-1, 0)]
-		case char == ':' && c.counted:
-			c.counted = false
-		case char == ',', char == ':' && (isAt(i+1, blanks) || isAt(i-1, `"`)), (char == '-' || char == '?') && isAt(i-1, blanks) && isAt(i+1, blanks):
-			c.entries++
-		}
-		if isAt(i, "{,") {
-			c.counted = len(c.open) > 0 && c.open[len(c.open)-1] == '{'
-		}
-	}
-}
 
 // An expansion measures the documents of a file with their aliases replaced.
 type expansion struct {
@@ -100,7 +34,7 @@ func (e *expansion) add(node *yaml.Node) error {
 	case node.Kind == yaml.AliasNode && e.sizes[node.Alias] == 0:
 		return fmt.Errorf("the alias in line %d is inside its own anchor", node.Line)
 	case e.nodes > maxExpandedNodes:
-		return fmt.Errorf("its aliases expand to more than %s values by line %d; split it into files", humanize.Count(maxExpandedNodes), node.Line)
+		return fmt.Errorf("with its aliases expanded, it has more than %s values by line %d; split it into files", humanize.Count(maxExpandedNodes), node.Line)
 	}
 	for _, child := range node.Content {
 		if err := e.add(child); err != nil {

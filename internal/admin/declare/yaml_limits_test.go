@@ -20,7 +20,6 @@ func TestRunawayFiles(t *testing.T) {
 		"in a key":             {"topics: {? " + repeated + ": {}}", "must be a single value"},
 		"in a merge":           {"topics: {<<: " + repeated + "}", "already defined"},
 		"in metadata":          {"schemas: {a: {versions: [{metadata: " + repeated + "}]}}", "already defined"},
-		"scalars":              {"acls: [" + strings.Repeat("1,", maxEntries) + "]", "more than 1,000,000 keys and list items"},
 		"many errors":          {"acls: [" + strings.Repeat("1,", 1000) + "]", "more errors"},
 		"long value":           {"topics: {a: {partitions: " + strings.Repeat("9", 100_000) + "}}", "must be a whole number"},
 		"long alias":           {"topics: *" + strings.Repeat("a", 100_000), "unknown anchor"},
@@ -37,20 +36,6 @@ func TestRunawayFiles(t *testing.T) {
 		}
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 32<<20 {
 			t.Errorf("%s: allocated %d bytes", name, allocated)
-		}
-	}
-}
-
-func TestCountEntries(t *testing.T) {
-	for text, want := range map[string]int{
-		"a:\n  b-c: User:d\n# e, f\n":                  2,
-		"[a: 1, b: 2]":                                 4,
-		"- - a\n-\n":                                   3,
-		`{"a": [1, 2], "b": "{\"c\", [d, e]}"}`:        4,
-		"- schema: |-\n    {a, b,\n\n    c}\n  d: e\n": 3,
-	} {
-		if got := countEntries(text); got != want {
-			t.Errorf("%q has %d entries, want %d", text, got, want)
 		}
 	}
 }
