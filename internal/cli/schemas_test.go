@@ -142,7 +142,7 @@ func TestSchemaCommands(t *testing.T) {
 		"body.json": `{"schema":"{}"}`})
 	n := startRegistry(t)
 	n.expect("", "schema register orders-value "+dir+"v1.AVSC", cli.ExitDone, "^orders-value version 1 has the id 1$")
-	n.expect("", "schema register orders-value "+dir+"latin.avsc", cli.ExitFailed, "line 2: the text is not UTF-8")
+	n.expect("", "schema register orders-value "+dir+"latin.avsc", cli.ExitFailed, "line 2: the text is not valid UTF-8")
 	n.expect("", "schema register orders-value "+dir+"v1.txt", cli.ExitFailed, "type of .* is unknown")
 	n.expect("", "schema register orders-value "+dir+"body.json", cli.ExitFailed, "body of the registry's API")
 	n.expect(orderBroken, "schema check orders-value - --type avro", cli.ExitCondition, "city")

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"unicode/utf16"
+
+	"ottla/internal/base/textfile"
 )
 
 // ForScramUser returns the client properties, in Java's syntax, with which another user reaches the
@@ -17,7 +18,7 @@ func (c *Config) ForScramUser(name, password string) (string, error) {
 	var text strings.Builder
 	add := func(key, value string) {
 		if value != "" {
-			fmt.Fprintf(&text, "%s=%s\n", key, escapeValue(value))
+			fmt.Fprintln(&text, textfile.FormatProperty(key, value))
 		}
 	}
 	add(addressKey, strings.Join(seeds, ","))
@@ -45,19 +46,3 @@ func (c *Config) ForScramUser(name, password string) (string, error) {
 
 // inQuotes escapes the value of a login module's option.
 var inQuotes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
-
-// escapeValue writes a value in ASCII, as java.util.Properties reads it.
-func escapeValue(value string) string {
-	var text strings.Builder
-	for _, unit := range utf16.Encode([]rune(value)) {
-		switch {
-		case unit == '\\':
-			text.WriteString(`\\`)
-		case unit < ' ' || unit > '~':
-			fmt.Fprintf(&text, `\u%04x`, unit)
-		default:
-			text.WriteByte(byte(unit))
-		}
-	}
-	return text.String()
-}

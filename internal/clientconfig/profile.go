@@ -176,7 +176,7 @@ func (c *Config) profileText() (string, error) {
 		if strings.HasSuffix(key, ".location") || strings.HasSuffix(key, ".file") {
 			value = absolute(value)
 		}
-		text.WriteString(key + "=" + escapeValue(value) + "\n")
+		text.WriteString(textfile.FormatProperty(key, value) + "\n")
 	}
 	return text.String(), nil
 }

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"ottla/internal/base/textfile"
 )
 
 // TestProfileChoice: which cluster a command talks to, and whether with a profile's credentials.
@@ -84,7 +86,7 @@ func TestCreateProfile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := "bootstrap.servers=a:1\nsasl.password=${env:PW}\nssl.truststore.location=" + escapeValue(filepath.Join(dir, "c.properties")) + "\n"
+	want := "bootstrap.servers=a:1\nsasl.password=${env:PW}\n" + textfile.FormatProperty("ssl.truststore.location", filepath.Join(dir, "c.properties")) + "\n"
 	if text, err := os.ReadFile(p.File); err != nil || string(text) != want {
 		t.Errorf("the profile has %q, %v", text, err)
 	}

@@ -20,7 +20,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		settings, err := textfile.ParseProperties("fuzz", []byte(text))
+		settings, err := textfile.ParseProperties("fuzz", []byte(text), textfile.Latin1)
 		if err != nil {
 			return
 		}

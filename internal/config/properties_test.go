@@ -7,22 +7,25 @@ import (
 	"testing"
 )
 
-// TestUTF8WithoutMark checks which reading of an ambiguous value counts.
+// TestUTF8WithoutMark checks that such a value is read as Kafka reads it, or is refused.
 func TestUTF8WithoutMark(t *testing.T) {
-	dir := t.TempDir()
-	t.Chdir(dir)
-	if err := os.Mkdir("kÃ¶ln", 0o700); err != nil { // as Apache Kafka names it
-		t.Fatal(err)
+	t.Chdir(t.TempDir())
+	const file = "server.properties"
+	write := func(name, text string) {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	file := filepath.Join(dir, "server.properties")
-	if err := os.WriteFile(file, []byte("log.dirs=münchen,köln\nssl.key.password=ä\nsasl.password=ä\nbroker.rack=${file:racks:own}\n"), 0o600); err != nil {
-		t.Fatal(err)
+	for _, key := range []string{"log.dirs", "ssl.keystore.location", "sasl.password"} {
+		write(file, key+"=münchen\n")
+		if _, err := ReadProperties(file); err == nil || !strings.Contains(err.Error(), "line 1: "+key+" has UTF-8") {
+			t.Errorf("%s: got %v", key, err)
+		}
 	}
-	if err := os.WriteFile("racks", []byte("own=zürich\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	write(file, "log.dirs=m\\u00fcnchen,k\\u00c3\\u00b6ln\nssl.key.password=ä\nbroker.rack=${file:racks:own}\n")
+	write("racks", "own=zürich\n")
 	got, err := ReadProperties(file)
-	if err != nil || got["log.dirs"] != "münchen,kÃ¶ln" || got["ssl.key.password"] != "Ã¤" || got["sasl.password"] != "ä" {
+	if err != nil || got["log.dirs"] != "münchen,kÃ¶ln" || got["ssl.key.password"] != "Ã¤" {
 		t.Errorf("got %q, %v", got, err)
 	}
 	c, err := Parse(Sources{File: file})

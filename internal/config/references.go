@@ -158,7 +158,8 @@ func (p providers) property(path, key string) (string, error) {
 	file, ok := p.files[path]
 	if !ok {
 		var err error
-		if file, err = readProviderFile(path); err != nil {
+		// Unlike server.properties, this file is UTF-8 in Kafka. Source: FileConfigProvider.
+		if file, err = byKey(textfile.ReadProperties(path, textfile.UTF8)); err != nil {
 			return "", err
 		}
 		p.files[path] = file

@@ -76,7 +76,7 @@ func (in *input) addFile(path string) error {
 	if path == "" {
 		return nil
 	}
-	settings, err := ReadSettings(path)
+	settings, err := readSettings(path)
 	if err != nil {
 		return fmt.Errorf("configuration file: %w", err)
 	}
@@ -85,7 +85,7 @@ func (in *input) addFile(path string) error {
 		if earlier, twice := lines[p.Key]; twice {
 			in.warn(p.Key, fmt.Sprintf("is set twice, on lines %d and %d; the last value is used", earlier, p.Line), path)
 		}
-		if p.AsUTF8 != "" {
+		if p.LooksLikeUTF8 {
 			in.warn(p.Key, fmt.Sprintf(`has UTF-8 on line %d, which is read as ISO 8859-1, as in Kafka; write escapes such as \u00fc for ü`, p.Line), path)
 		}
 		lines[p.Key] = p.Line

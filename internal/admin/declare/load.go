@@ -46,14 +46,7 @@ func Load(paths []string, stdin io.Reader) (*Files, error) {
 			errs = append(errs, f.readPath(name, true))
 			continue
 		}
-		data, err := io.ReadAll(io.LimitReader(stdin, textfile.MaxFileBytes+1))
-		if err != nil {
-			return nil, fmt.Errorf("read stdin: %w", err)
-		}
-		if len(data) > textfile.MaxFileBytes {
-			return nil, fmt.Errorf("stdin has more than %d MiB; split it into files", textfile.MaxFileBytes>>20)
-		}
-		text, err := textfile.Decode("stdin", data)
+		text, err := textfile.ReadText("stdin", stdin)
 		if err == nil {
 			err = f.readText("stdin", text)
 		}

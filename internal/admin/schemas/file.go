@@ -6,9 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"ottla/internal/base/textfile"
 	"ottla/internal/schema"
@@ -32,19 +30,9 @@ func ReadFile(path, typeName string) (Content, error) {
 // Read reads the text of a schema, in the encodings of package textfile. typeName is one of
 // [Types], or "" if the extension of name tells the type.
 func Read(name string, in io.Reader, typeName string) (Content, error) {
-	data, err := io.ReadAll(io.LimitReader(in, textfile.MaxFileBytes+1))
-	if err != nil {
-		return Content{}, fmt.Errorf("read %s: %w", name, err)
-	}
-	if len(data) > textfile.MaxFileBytes {
-		return Content{}, fmt.Errorf("%s has more than %d MiB, which no schema has", name, textfile.MaxFileBytes>>20)
-	}
-	text, err := textfile.Decode(name, data)
+	text, err := textfile.ReadText(name, in)
 	if err != nil {
 		return Content{}, err
-	}
-	if i := slices.IndexFunc(strings.Split(text, "\n"), func(line string) bool { return !utf8.ValidString(line) }); i >= 0 {
-		return Content{}, &textfile.Error{Name: name, Line: i + 1, Cause: "the text is not UTF-8; save the file as UTF-8"}
 	}
 	var top struct{ Type, Schema any }
 	_ = json.Unmarshal([]byte(text), &top) // the registry says what is wrong with the text

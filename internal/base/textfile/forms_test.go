@@ -62,7 +62,7 @@ func TestForms(t *testing.T) {
 			for seed := range uint64(100) {
 				r := rand.New(rand.NewPCG(seed, 0))
 				lines, want := k.write(r)
-				for i, data := range [][]byte{[]byte(strings.Join(lines, "\n") + "\n"), save(r, lines)} {
+				for i, data := range [][]byte{[]byte(strings.Join(lines, "\n") + "\n"), save(r, lines, name != "lines" && name != "format")} {
 					path := filepath.Join(dir, fmt.Sprint(seed, "-", i))
 					if err := os.WriteFile(path, data, 0o600); err != nil {
 						t.Fatal(err)
@@ -79,18 +79,25 @@ func TestForms(t *testing.T) {
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-// save writes lines with random empty lines, trailing blanks, line endings and encoding.
-func save(r *rand.Rand, lines []string) []byte {
+// save writes lines with random line endings and encoding. If padded, it adds empty lines and
+// trailing blanks, which would be data in a line that is a record.
+func save(r *rand.Rand, lines []string, padded bool) []byte {
+	pad := func(choices ...string) string {
+		if !padded {
+			return ""
+		}
+		return pick(r, choices...)
+	}
 	var text string
 	for _, line := range lines {
-		text += pick(r, "", "", "\n", " \t\n\n") + line + pick(r, "", "", " ", " \t") + "\n"
+		text += pad("", "", "\n", " \t\n\n") + line + pad("", "", " ", " \t") + "\n"
 	}
-	text = strings.TrimSuffix(text, "\n") + pick(r, "", "\n", "\n\n \n")
+	text = strings.TrimSuffix(text, "\n") + pick(r, "", "\n") + pad("", "\n \n")
 	text = strings.ReplaceAll(text, "\n", pick(r, "\n", "\r\n", "\r"))
-	if start := []rune(text + "ü"); r.IntN(2) == 0 || start[0] > '~' || start[1] > '~' {
-		text = "\ufeff" + text // without a mark, UTF-16 is recognized only by an ASCII start
-	}
 	order := pick[binary.AppendByteOrder](r, nil, binary.LittleEndian, binary.BigEndian)
+	if order != nil || r.IntN(2) == 0 {
+		text = "\ufeff" + text
+	}
 	if order == nil {
 		return []byte(text)
 	}

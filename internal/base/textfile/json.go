@@ -12,10 +12,7 @@ import (
 // ReadJSON decodes the one JSON value of a file into v, as json.Unmarshal does. Invalid text,
 // invalid JSON and a value of the wrong type are an [*Error].
 func ReadJSON(path string, v any) error {
-	text, err := ReadFile(path)
-	if err == nil {
-		err = checkUTF8(path, text)
-	}
+	text, err := readTextFile(path)
 	if err != nil {
 		return err
 	}
@@ -57,7 +54,7 @@ func (j *JSONLines) Next() (json.RawMessage, error) {
 	if err := j.decoder.Decode(&value); err != nil {
 		return nil, j.explain(err)
 	}
-	j.first = j.lines.Number() - bytes.Count(value, []byte("\n"))
+	j.first = j.lines.number - bytes.Count(value, []byte("\n"))
 	return value, nil
 }
 
@@ -70,7 +67,7 @@ func (j *JSONLines) Errorf(format string, args ...any) error {
 func (j *JSONLines) skipBrackets() error {
 	for {
 		more := j.decoder.More() // stops before the next character that is not white space
-		j.first = j.lines.Number()
+		j.first = j.lines.number
 		var next [1]byte
 		_, _ = j.decoder.Buffered().Read(next[:]) // in memory; next stays 0 at the end of the input
 		if more && (j.inArray || next[0] != '[') {
@@ -88,7 +85,7 @@ func (j *JSONLines) explain(err error) error {
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF), err == io.EOF && j.inArray:
 		return j.Errorf("invalid JSON: the input ends before the value is complete")
-	case isSyntax && j.first < j.lines.Number():
+	case isSyntax && j.first < j.lines.number:
 		return j.lines.Errorf("invalid JSON: %s, in the value that begins on line %d", err, j.first)
 	case isSyntax:
 		return j.lines.Errorf("invalid JSON: %s", err)
@@ -106,10 +103,8 @@ type textReader struct {
 
 func (r *textReader) Read(p []byte) (int, error) {
 	if len(r.rest) == 0 && r.err == nil {
-		var line []byte
-		if line, r.err = r.lines.Next(); r.err == nil {
-			r.rest, r.err = append(line, '\n'), r.lines.CheckText(line)
-		}
+		r.rest, r.err = r.lines.nextValid()
+		r.rest = append(r.rest, '\n')
 	}
 	if r.err != nil {
 		return 0, r.err

@@ -51,6 +51,8 @@ func TestFileErrorsNameTheLine(t *testing.T) {
 		want string
 	}{
 		{"\rp\xe4ss", value, "line 2: the text is not valid UTF-8"},
+		{"p\x00w\x00", value, "line 1: a NUL byte"},
+		{"\xfe\xff\x00\n\xdc\x00", value, "line 2: the text begins as UTF-16, but is not valid"},
 		{"a\nb\x00", value, "line 2: a NUL byte"},
 		{"{\r\"N\":1,\r}", object, "line 3: invalid JSON"},
 		{"{\r\"N\":\"x\"\r}", object, "line 2: N cannot be a JSON string"},
@@ -75,10 +77,10 @@ func FuzzDecode(f *testing.F) {
 		if _, ok := errors.AsType[*textfile.Error](err); err != nil && !ok {
 			t.Fatalf("the error has no line: %v", err)
 		}
-		if strings.ContainsAny(text, "\r\x00") || strings.Contains(text, " \n") || strings.Contains("\n"+text, "\n\ufeff") {
+		if strings.ContainsAny(text, "\r\x00") || strings.Contains(text, " \n") {
 			t.Fatalf("%q is not clean", text)
 		}
-		settings, err := textfile.ParseProperties("f", data)
+		settings, err := textfile.ParseProperties("f", data, textfile.Latin1)
 		if _, ok := errors.AsType[*textfile.Error](err); err != nil && !ok {
 			t.Fatalf("the error has no line: %v", err)
 		}

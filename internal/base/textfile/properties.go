@@ -5,164 +5,129 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 )
 
 // propertyBlanks are the characters that java.util.Properties takes for white space.
 const propertyBlanks = " \t\f"
 
+// A Charset is the encoding of a properties file that has no byte order mark.
+type Charset int
+
+const (
+	Latin1 Charset = iota // ISO 8859-1, in which Java's Properties.load reads a stream
+	UTF8
+)
+
 // A Property is one setting of a properties file.
 type Property struct {
-	Key, Value string
-	Line       int // where the setting begins, counted from 1
+	Key, Value     string
+	Line, LastLine int // where the setting begins and ends, counted from 1
 
-	// AsUTF8 is empty unless the value is ambiguous: the file has no byte order mark, and the bytes
-	// of the value are UTF-8 beyond ASCII. Value is then what Java reads (mÃ¼nchen), and AsUTF8 is
-	// what an editor shows (münchen).
-	AsUTF8 string
+	// LooksLikeUTF8 says that the setting was read as ISO 8859-1, although its bytes are UTF-8
+	// beyond ASCII. The value is then mÃ¼nchen where an editor shows münchen.
+	LooksLikeUTF8 bool
 }
 
 // ReadProperties returns the settings of a properties file, as [ParseProperties] does.
-func ReadProperties(path string) ([]Property, error) {
+func ReadProperties(path string, charset Charset) ([]Property, error) {
 	data, err := readBytes(path)
 	if err != nil {
 		return nil, err
 	}
-	return ParseProperties(path, data)
+	return ParseProperties(path, data, charset)
 }
 
 // ParseProperties returns all settings of a text in the syntax of java.util.Properties, in their
-// order; a key may occur more than once. Text that is not UTF-16 and has no byte order mark is ISO
-// 8859-1, as in Java. Trailing blanks are dropped unless they are escaped. A key with an invisible
-// character is an [*Error], because the setting would be ignored. No error repeats a value.
-func ParseProperties(name string, data []byte) ([]Property, error) {
+// order; a key may occur more than once. Trailing blanks are dropped unless they are escaped. A key
+// with an invisible character is an [*Error], because the setting would be ignored. No error
+// repeats a value.
+func ParseProperties(name string, data []byte, charset Charset) ([]Property, error) {
+	f, err := parsePropertiesFile(name, data, charset)
+	return f.settings, err
+}
+
+type propertiesFile struct {
+	lines    []string
+	charset  Charset // of the lines
+	settings []Property
+}
+
+func parsePropertiesFile(name string, data []byte, charset Charset) (f propertiesFile, _ error) {
 	lines := NewLines(name, bytes.NewReader(data))
-	var all []Property
-	for {
-		text, first, err := nextSetting(lines)
-		if err == io.EOF {
-			return all, nil
+	line, err := lines.nextWithoutNUL()
+	for ; err == nil; line, err = lines.nextWithoutNUL() {
+		f.lines = append(f.lines, string(line))
+	}
+	if err != io.EOF {
+		return f, err
+	}
+	if f.charset = charset; lines.first >= 0xef { // a byte order mark, since no key may begin so
+		f.charset = UTF8
+	}
+	for i := 0; i < len(f.lines); i++ {
+		if text := strings.TrimLeft(f.lines[i], propertyBlanks); text == "" || text[0] == '#' || text[0] == '!' {
+			continue
 		}
+		text, count := joinContinued(f.lines[i:])
+		p, err := parseSetting(text, f.charset)
 		if err != nil {
-			return nil, err
+			return propertiesFile{}, &Error{name, i + 1, err.Error()}
 		}
-		p, err := decodeSetting(text, lines.marked || lines.isUTF16)
-		if err != nil {
-			return nil, &Error{name, first, err.Error()}
-		}
-		p.Line = first
-		all = append(all, p)
+		p.Line, p.LastLine = i+1, i+count
+		f.settings, i = append(f.settings, p), i+count-1
 	}
+	return f, nil
 }
 
-// nextSetting returns the next setting with its continuation lines joined, and its first line's
-// number. It skips comments and empty lines.
-func nextSetting(lines *Lines) (text string, first int, err error) {
-	var joined []byte
-	for {
-		line, err := lines.Next()
-		if err == io.EOF && len(joined) > 0 {
-			return string(joined), first, nil
+// joinContinued returns the first line joined with those that continue it, and their number.
+func joinContinued(lines []string) (text string, count int) {
+	var joined strings.Builder
+	for i, line := range lines {
+		line = strings.TrimLeft(line, propertyBlanks)
+		trimmed := strings.TrimRight(line, propertyBlanks)
+		endsWithEscape := (len(trimmed)-len(strings.TrimRight(trimmed, `\`)))%2 == 1
+		// Java takes a blank after the backslash for an escaped one that ends the value, and so
+		// loses the lines that were meant to continue it. An indented next line shows that intent.
+		nextIsIndented := i+1 < len(lines) && strings.IndexAny(lines[i+1], Blanks) == 0
+		if !endsWithEscape || trimmed != line && !nextIsIndented {
+			return joined.String() + line, i + 1
 		}
-		if err == nil {
-			err = lines.checkNoNUL(line)
-		}
-		if err != nil {
-			return "", 0, err
-		}
-		line = bytes.TrimLeft(line, propertyBlanks)
-		if len(joined) == 0 {
-			if first = lines.Number(); len(line) == 0 || line[0] == '#' || line[0] == '!' {
-				continue
-			}
-		}
-		trimmed := bytes.TrimRight(line, propertyBlanks)
-		if backslashes := len(trimmed) - len(bytes.TrimRight(trimmed, `\`)); backslashes%2 == 0 {
-			return string(append(joined, line...)), first, nil
-		}
-		if len(trimmed) < len(line) && !nextLineIsIndented(lines) {
-			return string(append(joined, line...)), first, nil // an escaped blank ends the value
-		}
-		joined = append(joined, trimmed[:len(trimmed)-1]...)
+		joined.WriteString(trimmed[:len(trimmed)-1])
 	}
+	return joined.String(), len(lines)
 }
 
-// nextLineIsIndented tells a continuation line with blanks after its backslash from a value that
-// ends with an escaped blank. Java takes both for the latter, and loses the rest of the former.
-func nextLineIsIndented(lines *Lines) bool {
-	next, _ := lines.in.Peek(2) // the input is in memory; at its end there is no next line
-	if lines.afterCR {
-		next = bytes.TrimPrefix(next, []byte("\n"))
-	}
-	return len(next) > 0 && (next[0] == ' ' || next[0] == '\t')
-}
+// settingSyntax matches a key, and the separator before its value.
+var settingSyntax = regexp.MustCompile(`^((?:\\.|[^=: \t\f])*)[ \t\f]*[=:]?[ \t\f]*`)
 
-// decodeSetting parses a setting. isUnicode says that the file has declared its encoding.
-func decodeSetting(text string, isUnicode bool) (Property, error) {
-	valid := utf8.ValidString(text)
-	if isUnicode && !valid {
-		return Property{}, errors.New(notUTF8)
+func parseSetting(text string, charset Charset) (p Property, err error) {
+	if charset == Latin1 {
+		raw := text
+		text, _ = charmap.ISO8859_1.NewDecoder().String(raw) // every byte is a character
+		p.LooksLikeUTF8 = text != raw && utf8.ValidString(raw)
 	}
-	if isUnicode {
-		return parseSetting(text)
+	if !utf8.ValidString(text) {
+		return p, errors.New(causeNotUTF8)
 	}
-	var shown Property
-	if valid {
-		var err error
-		if shown, err = parseSetting(text); err != nil {
-			return Property{}, err
-		}
+	key := settingSyntax.FindStringSubmatch(text)
+	if p.Key, err = unescape(key[1]); err != nil {
+		return p, err
 	}
-	key, value, err := splitSetting(fromLatin1(text))
-	if err == nil && !valid {
-		err = checkKey(key)
-	}
-	p := Property{Key: key, Value: value}
-	if shown.Value != value {
-		p.AsUTF8 = shown.Value
-	}
-	return p, err
-}
-
-func parseSetting(text string) (Property, error) {
-	key, value, err := splitSetting(text)
-	if err == nil {
-		err = checkKey(key)
-	}
-	return Property{Key: key, Value: value}, err
-}
-
-// checkKey refuses the traces that web pages and changes of encoding leave in a key.
-func checkKey(key string) error {
-	for i, r := range key {
+	for i, r := range p.Key { // web pages and changes of encoding leave such traces
 		if r > unicode.MaxASCII && i == 0 || !unicode.IsPrint(r) {
-			return fmt.Errorf("the key has the character %U; retype the line, and save the file as UTF-8", r)
+			return p, fmt.Errorf("the key has the character %U; retype the line, and save the file as UTF-8", r)
 		}
 	}
-	return nil
-}
-
-// splitSetting returns the key and the value of a setting, with their escapes replaced.
-func splitSetting(text string) (key, value string, err error) {
-	end := 0
-	for ; end < len(text) && strings.IndexByte("=:"+propertyBlanks, text[end]) < 0; end++ {
-		if text[end] == '\\' && end+1 < len(text) {
-			end++
-		}
-	}
-	rest := strings.TrimLeft(text[end:], propertyBlanks)
-	if rest != "" && (rest[0] == '=' || rest[0] == ':') {
-		rest = strings.TrimLeft(rest[1:], propertyBlanks)
-	}
-	if key, err = unescape(text[:end]); err != nil {
-		return "", "", err
-	}
-	value, err = unescape(rest)
-	return key, value, err
+	p.Value, err = unescape(text[len(key[0]):])
+	return p, err
 }
 
 // unescape replaces the escapes of a key or a value, and drops unescaped trailing blanks.

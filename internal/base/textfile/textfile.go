@@ -1,9 +1,9 @@
 // Package textfile reads the files and streams that people supply, in the forms in which editors,
 // shells and spreadsheets save them.
 //
-// All readers accept UTF-8 with or without a byte order mark, UTF-16 in both byte orders, and LF,
-// CRLF or CR as the line ending. Input that is ambiguous or invalid gives an [*Error], which names
-// the file, the line and the cause. Read [Lines] first: the other readers are built on it.
+// Text is UTF-8, or UTF-16 if its byte order mark says so. LF, CRLF and CR each end a line. Input
+// that is ambiguous or invalid gives an [*Error], which names the file, the line and the cause.
+// Read [Lines] first: the other readers are built on it.
 package textfile
 
 import (
@@ -12,12 +12,10 @@ import (
 	"io"
 	"os"
 	"strings"
-
-	"ottla/internal/base/humanize"
 )
 
-// MaxFileBytes is the size limit of a file that is read into memory whole.
-const MaxFileBytes = 16 << 20
+// maxFileBytes is the size limit of a file that is read into memory whole.
+const maxFileBytes = 16 << 20
 
 // Blanks are the characters that are ignored at the end of a line.
 const Blanks = " \t"
@@ -40,51 +38,63 @@ func ReadFile(path string) (string, error) {
 	return Decode(path, data)
 }
 
+// Decode returns data without byte order marks and trailing blanks, with LF after every line. Empty
+// lines stay, so that line numbers hold. Bytes that are not UTF-8 stay too, because JAAS and PEM
+// files may have them in comments. A NUL is an [*Error], in which name stands for the input.
+func Decode(name string, data []byte) (string, error) {
+	return joinLines(NewLines(name, bytes.NewReader(data)).nextWithoutNUL)
+}
+
+// ReadText returns the text of a stream as [Decode] does, but refuses bytes that are not UTF-8.
+func ReadText(name string, in io.Reader) (string, error) {
+	data, err := readAll(name, in)
+	if err != nil {
+		return "", err
+	}
+	return joinLines(NewLines(name, bytes.NewReader(data)).nextValid)
+}
+
+// ReadValue returns the one value that a file holds, such as a password, a token or a PEM text. It
+// is the result of [ReadText] without the empty lines at its start and the line endings at its end.
+func ReadValue(path string) (string, error) {
+	text, err := readTextFile(path)
+	return strings.Trim(text, "\n"), err
+}
+
+func readTextFile(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	return ReadText(path, f)
+}
+
 func readBytes(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
-	if len(data) > MaxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %s", path, humanize.ExactBytes(MaxFileBytes))
+	return readAll(path, f)
+}
+
+func readAll(name string, in io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+	if len(data) > maxFileBytes {
+		return nil, fmt.Errorf("%s is larger than %d MiB", name, maxFileBytes>>20)
 	}
 	return data, err
 }
 
-// Decode returns data without byte order marks and trailing blanks, with LF after every line. Empty
-// lines stay, so that line numbers hold. Bytes that are not UTF-8 stay too, because JAAS and PEM
-// files may have them in comments. A NUL is an [*Error], in which name stands for the input.
-func Decode(name string, data []byte) (string, error) {
-	lines := NewLines(name, bytes.NewReader(data))
+func joinLines(next func() ([]byte, error)) (string, error) {
 	var text strings.Builder
-	for {
-		line, err := lines.Next()
-		if err == io.EOF {
-			return text.String(), nil
-		}
-		if err == nil {
-			err = lines.checkNoNUL(line)
-		}
-		if err != nil {
-			return "", err
-		}
-		text.Write(bytes.TrimRight(line, Blanks))
-		text.WriteByte('\n')
+	line, err := next()
+	for ; err == nil; line, err = next() {
+		text.Write(append(bytes.TrimRight(line, Blanks), '\n'))
 	}
-}
-
-// ReadValue returns the one value that a file holds, such as a password, a token or a PEM text. It
-// is the result of [ReadFile] without the empty lines at its start and the line endings at its end.
-// The value must be valid text.
-func ReadValue(path string) (string, error) {
-	text, err := ReadFile(path)
-	if err != nil {
+	if err != io.EOF {
 		return "", err
 	}
-	if err := checkUTF8(path, text); err != nil {
-		return "", err
-	}
-	return strings.Trim(text, "\n"), nil
+	return text.String(), nil
 }

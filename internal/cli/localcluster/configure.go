@@ -1,15 +1,12 @@
 package localcluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
-
+	"ottla/internal/base/textfile"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 )
@@ -122,20 +119,10 @@ func edited(file string, set []string) ([]byte, error) {
 	if err := check(config.Sources{File: file, Set: set}); err != nil {
 		return nil, err
 	}
-	p, err := (&properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}).LoadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	before := p.Map()
+	values := map[string]string{}
 	for _, setting := range set {
-		if _, _, err := p.Set(splitSetting(setting)); err != nil {
-			return nil, err
-		}
+		key, value := splitSetting(setting)
+		values[key] = value
 	}
-	if maps.Equal(before, p.Map()) {
-		return nil, nil
-	}
-	var text bytes.Buffer
-	_, err = p.WriteComment(&text, "# ", properties.ISO_8859_1)
-	return text.Bytes(), err
+	return textfile.EditProperties(file, values)
 }

@@ -11,10 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/magiconair/properties"
-
 	"ottla/internal/base/errno"
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/textfile"
 	"ottla/internal/base/vfs"
 )
 
@@ -95,19 +94,12 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 	if i < controllers {
 		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+local(ports[count+i])
 	}
-	p := properties.NewProperties()
-	p.DisableExpansion = true
+	var text bytes.Buffer
 	for _, kv := range [][2]string{
 		{"node.id", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
 		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(consoles[i])},
 	} {
-		if _, _, err := p.Set(kv[0], kv[1]); err != nil {
-			return err
-		}
-	}
-	text := new(bytes.Buffer)
-	if _, err := p.Write(text, properties.ISO_8859_1); err != nil {
-		return err
+		fmt.Fprintln(&text, textfile.FormatProperty(kv[0], kv[1]))
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -50,8 +50,8 @@ func (c *csvReader) ReadRecord() (*kgo.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if first && c.table.Layout().HeaderLine == 0 && !c.columns.NoHeader {
-		if mayHaveHeader(c.table.Layout().Sample) {
+	if first && c.table.HeaderLine == 0 && !c.columns.NoHeader {
+		if mayHaveHeader(c.table.Sample) {
 			return nil, c.table.Errorf("the row may be a header or a record; name the columns with --key-column and --value-column, or add --no-header")
 		}
 		c.o.note("the table has no header key,value, so its first row is a record")
@@ -94,14 +94,14 @@ func (c *csvReader) open() (err error) {
 	if c.table, err = textfile.NewCSV(c.o.Name, c.in, want); err != nil {
 		return err
 	}
-	layout := c.table.Layout()
+	layout := c.table.Layout
 	for _, name := range layout.Names {
 		if name != "" && name != c.keyColumn() && c.columns.ValueColumn == "" && !slices.Contains(csvColumns, name) {
 			return &textfile.Error{Name: c.o.Name, Line: layout.HeaderLine, Cause: fmt.Sprintf(
 				"the column %.40q is not one of %s; choose columns with --key-column and --value-column, or add --no-header", name, strings.Join(csvColumns, ", "))}
 		}
 	}
-	if layout.TitleLines > 0 {
+	if layout.HasTitle {
 		c.o.note("the header is on line %d; the text above it is skipped", layout.HeaderLine)
 	}
 	return nil

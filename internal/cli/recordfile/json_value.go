@@ -6,10 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 )
 
 // A jsonValue is valid JSON without white space around it, or nil for a missing field. Unlike
@@ -81,35 +80,21 @@ func (v jsonValue) bytes() ([]byte, error) {
 		return compact.Bytes(), err
 	case bytes.IndexByte(v, '\\') < 0:
 		return v[1 : len(v)-1], nil
-	case v.hasLoneSurrogate():
-		return nil, errors.New(`a \u escape is half of a surrogate pair, which is not text`)
 	}
 	var text string
 	err := json.Unmarshal(v, &text)
+	if strings.Contains(text, "\ufffd") && v.hasLoneSurrogate() {
+		return nil, errors.New(`a \u escape is half of a surrogate pair, which is not text`)
+	}
 	return []byte(text), err
 }
 
-// hasLoneSurrogate reports whether json.Unmarshal would replace an escape of a string by U+FFFD.
+// stringEscape matches an escape of a JSON string. Its group is half of a surrogate pair, alone.
+var stringEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]|(\\ud[89a-f])|\\.`)
+
+// hasLoneSurrogate reports whether json.Unmarshal replaces an escape of a string by U+FFFD.
 func (v jsonValue) hasLoneSurrogate() bool {
-	escapeAt := func(i int) rune {
-		if v[i] != '\\' || v[i+1] != 'u' {
-			return 0
-		}
-		unit, _ := strconv.ParseUint(string(v[i+2:i+6]), 16, 16) // the JSON is valid
-		return rune(unit)
-	}
-	for i := 0; i < len(v); i++ {
-		switch r := escapeAt(i); {
-		case utf16.IsSurrogate(r):
-			if utf16.DecodeRune(r, escapeAt(i+6)) == utf8.RuneError {
-				return true
-			}
-			i += 11
-		case v[i] == '\\':
-			i++
-		}
-	}
-	return false
+	return slices.ContainsFunc(stringEscape.FindAllSubmatch(v, -1), func(match [][]byte) bool { return match[1] != nil })
 }
 
 // textOrBase64 returns the bytes of the field name, or of the field name_base64.
