@@ -82,10 +82,11 @@ func ParseSize(text string) (int64, error) {
 	return int64(n * unit), nil
 }
 
-var timeUnits = []struct {
-	suffix string
-	ms     float64
-}{{"ms", 1}, {"s", 1e3}, {"m", 6e4}, {"h", 36e5}, {"d", 864e5}, {"w", 7 * 864e5}}
+// timeUnits has the milliseconds of each unit.
+var timeUnits = map[string]float64{"ms": 1, "s": 1e3, "m": 6e4, "h": 36e5, "d": 864e5, "w": 7 * 864e5}
+
+// timeTerm matches a number with its unit, at the start of a text.
+var timeTerm = regexp.MustCompile(`^(\d+\.?\d*|\.\d+)\s*(ms|[smhdw])\s*`)
 
 // thousands matches a number with separators before a word, as in "2,100 milliseconds".
 var thousands = regexp.MustCompile(`^(\d{1,3})(?:,(\d{3}))?,(\d{3} )`)
@@ -104,29 +105,12 @@ func ParseMilliseconds(text string) (int64, error) {
 	}
 	total := 0.0
 	for rest := timeWords.Replace(thousands.ReplaceAllString(text, "$1$2$3")); rest != ""; {
-		end := strings.IndexFunc(rest, func(r rune) bool { return (r < '0' || r > '9') && r != '.' })
-		if end <= 0 {
+		term := timeTerm.FindStringSubmatch(rest)
+		if term == nil {
 			return 0, bad
 		}
-		n, err := strconv.ParseFloat(rest[:end], 64)
-		if err != nil {
-			return 0, bad
-		}
-		rest = rest[end:]
-		end = strings.IndexFunc(rest, func(r rune) bool { return r >= '0' && r <= '9' })
-		if end < 0 {
-			end = len(rest)
-		}
-		unit := 0.0
-		for _, u := range timeUnits {
-			if strings.TrimSpace(rest[:end]) == u.suffix {
-				unit = u.ms
-			}
-		}
-		if unit == 0 {
-			return 0, bad
-		}
-		total, rest = total+n*unit, rest[end:]
+		n, _ := strconv.ParseFloat(term[1], 64) // infinite if it is too large
+		total, rest = total+n*timeUnits[term[2]], rest[len(term[0]):]
 	}
 	if text == "" || total >= 1<<63 {
 		return 0, bad

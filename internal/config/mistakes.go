@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
 // This file finds settings that Kafka accepts, and that do not do what their author meant.
@@ -35,7 +37,7 @@ func misspeltKey(name string) string {
 	if len(key) > 12 {
 		typos = 2
 	}
-	if !criticalKey.MatchString(key) || distance(plain, key, typos+1) > typos {
+	if !criticalKey.MatchString(key) || edlib.OSADamerauLevenshteinDistance(plain, key) > typos {
 		return ""
 	}
 	return prefix + key

@@ -3,45 +3,23 @@ package config
 import (
 	"fmt"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
 // Suggest returns the name that text is probably a typing error of, or an empty string.
 func Suggest(text string, names []string) string {
 	best, least := "", len(text)/3+1 // with more changes it is another word
 	for _, name := range names {
-		if d := distance(text, name, least); d < least {
+		if max(len(text)-len(name), len(name)-len(text)) >= least { // the distance is at least that
+			continue
+		}
+		// This distance counts a swap of two neighbours as one change.
+		if d := edlib.OSADamerauLevenshteinDistance(text, name); d < least {
 			best, least = name, d
 		}
 	}
 	return best
-}
-
-// distance counts the insertions, deletions, changes and swaps of neighbours that turn a into b.
-// It gives up at limit.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	two, one := make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range one {
-		one[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		row := make([]int, len(b)+1)
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			row[j] = min(one[j]+1, row[j-1]+1, one[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], two[j-2]+1)
-			}
-		}
-		two, one = one, row
-	}
-	return one[len(b)]
 }
 
 func (t *table) names() []string {

@@ -9,24 +9,15 @@ package humanize
 import (
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
+
+	gohumanize "github.com/dustin/go-humanize"
 )
 
 // Integer is the type of a number of things.
 type Integer interface{ int | int16 | int32 | int64 }
 
 // Count formats n with thousands separators: 1,204.
-func Count[N Integer](n N) string {
-	digits, negative := strings.CutPrefix(strconv.FormatInt(int64(n), 10), "-")
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	if negative {
-		return "-" + digits
-	}
-	return digits
-}
+func Count[N Integer](n N) string { return gohumanize.Comma(int64(n)) }
 
 // Plural formats n with a noun whose plural ends in s: 1 partition, 1,204 partitions.
 func Plural[N Integer](n N, noun string) string { return PluralOf(n, noun, noun+"s") }
