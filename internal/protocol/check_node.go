@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A CheckNodeRequest asks a broker to go through the production checklist. Release 0.10.0 does not
 // have this API.
 type CheckNodeRequest struct{ own }
@@ -17,27 +15,3 @@ type CheckNodeResponse struct {
 
 // A CheckNodeResponseFinding is a finding as `ottla cluster check` prints it.
 type CheckNodeResponseFinding struct{ Check, Status, Detail, Remedy string }
-
-// Key implements [kmsg.Request].
-func (*CheckNodeRequest) Key() int16 { return CheckNodeKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*CheckNodeRequest) ResponseKind() kmsg.Response { return new(CheckNodeResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *CheckNodeRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *CheckNodeRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*CheckNodeResponse) Key() int16 { return CheckNodeKey }
-
-// RequestKind implements [kmsg.Response].
-func (*CheckNodeResponse) RequestKind() kmsg.Request { return new(CheckNodeRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *CheckNodeResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *CheckNodeResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

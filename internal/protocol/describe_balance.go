@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A DescribeBalanceRequest asks the active controller how evenly the brokers are loaded, and what
 // it does about it.
 type DescribeBalanceRequest struct {
@@ -47,13 +45,3 @@ type DescribeBalanceResponseMove struct {
 	EndedMs   int64 // likewise
 	Outcome   string
 }
-
-func (*DescribeBalanceRequest) Key() int16                   { return DescribeBalanceKey }
-func (*DescribeBalanceRequest) ResponseKind() kmsg.Response  { return new(DescribeBalanceResponse) }
-func (m *DescribeBalanceRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeBalanceRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeBalanceResponse) Key() int16                   { return DescribeBalanceKey }
-func (*DescribeBalanceResponse) RequestKind() kmsg.Request    { return new(DescribeBalanceRequest) }
-func (m *DescribeBalanceResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeBalanceResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

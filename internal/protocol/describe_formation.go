@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/base/uuid"
-)
+import "ottla/internal/base/uuid"
 
 // A DescribeFormationRequest asks a controller which cluster it belongs to. New controllers ask
 // each other until they agree on one.
@@ -20,13 +16,3 @@ type DescribeFormationResponse struct {
 	Proposed    string    // that a new controller has noted; empty if none
 	Voters      string    // ids of the controllers with which a new one is to decide, as 1, 2, 3; empty if it has not found all yet
 }
-
-func (*DescribeFormationRequest) Key() int16                   { return DescribeFormationKey }
-func (*DescribeFormationRequest) ResponseKind() kmsg.Response  { return new(DescribeFormationResponse) }
-func (m *DescribeFormationRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeFormationRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeFormationResponse) Key() int16                   { return DescribeFormationKey }
-func (*DescribeFormationResponse) RequestKind() kmsg.Request    { return new(DescribeFormationRequest) }
-func (m *DescribeFormationResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeFormationResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

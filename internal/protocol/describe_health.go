@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A DescribeHealthRequest asks a broker what is wrong, in its cluster and with itself.
 type DescribeHealthRequest struct{ own }
 
@@ -12,7 +10,7 @@ type DescribeHealthResponse struct {
 	Problems  []DescribeHealthResponseProblem
 	// Duties has the name of the stalled duty for each problem, or an empty one. It is left out if
 	// no duty is stalled.
-	Duties []string `own:"optional"`
+	Duties []string
 }
 
 // A DescribeHealthResponseProblem is a problem of package health.
@@ -22,13 +20,3 @@ type DescribeHealthResponseProblem struct {
 	Path                  string
 	OfNode                bool // the asked broker's own; no other tells of it
 }
-
-func (*DescribeHealthRequest) Key() int16                   { return DescribeHealthKey }
-func (*DescribeHealthRequest) ResponseKind() kmsg.Response  { return new(DescribeHealthResponse) }
-func (m *DescribeHealthRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeHealthRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeHealthResponse) Key() int16                   { return DescribeHealthKey }
-func (*DescribeHealthResponse) RequestKind() kmsg.Request    { return new(DescribeHealthRequest) }
-func (m *DescribeHealthResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeHealthResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A DescribeLagRequest asks partition leaders how old the first record is that a consumer has not
 // read.
 type DescribeLagRequest struct {
@@ -40,16 +38,6 @@ type DescribeLagResponsePartition struct {
 	AgeMs     int64 // 0 if everything is read, -1 if unknown
 	Estimated bool  // AgeMs is taken from the record's timestamp
 }
-
-func (*DescribeLagRequest) Key() int16                   { return DescribeLagKey }
-func (*DescribeLagRequest) ResponseKind() kmsg.Response  { return new(DescribeLagResponse) }
-func (m *DescribeLagRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeLagRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeLagResponse) Key() int16                   { return DescribeLagKey }
-func (*DescribeLagResponse) RequestKind() kmsg.Request    { return new(DescribeLagRequest) }
-func (m *DescribeLagResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeLagResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
 
 // describeLagErrors answers a request with one code for all partitions.
 func describeLagErrors(req *DescribeLagRequest, code int16) *DescribeLagResponse {

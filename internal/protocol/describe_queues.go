@@ -3,8 +3,6 @@ package protocol
 import (
 	"strconv"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DeliverAtHeader is the key of the record header that has share groups hold a record back. Its
@@ -60,13 +58,3 @@ type DescribeQueuesResponsePartition struct {
 	Archiving int64 // they wait for the dead-letter topic
 	OldestMs  int64 // the longest time since the first delivery of one; -1 if none was delivered
 }
-
-func (*DescribeQueuesRequest) Key() int16                   { return DescribeQueuesKey }
-func (*DescribeQueuesRequest) ResponseKind() kmsg.Response  { return new(DescribeQueuesResponse) }
-func (m *DescribeQueuesRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeQueuesRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeQueuesResponse) Key() int16                   { return DescribeQueuesKey }
-func (*DescribeQueuesResponse) RequestKind() kmsg.Request    { return new(DescribeQueuesRequest) }
-func (m *DescribeQueuesResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeQueuesResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A DescribeReplicasRequest asks a broker how the followers of the partitions that it leads are
 // doing. It knows that by itself, also while no controller answers.
 type DescribeReplicasRequest struct {
@@ -37,13 +35,3 @@ type DescribeReplicasResponseFollower struct {
 	InSync   bool
 	Lag      int64 // records that it lacks
 }
-
-func (*DescribeReplicasRequest) Key() int16                   { return DescribeReplicasKey }
-func (*DescribeReplicasRequest) ResponseKind() kmsg.Response  { return new(DescribeReplicasResponse) }
-func (m *DescribeReplicasRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeReplicasRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*DescribeReplicasResponse) Key() int16                   { return DescribeReplicasKey }
-func (*DescribeReplicasResponse) RequestKind() kmsg.Request    { return new(DescribeReplicasRequest) }
-func (m *DescribeReplicasResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *DescribeReplicasResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
+import "slices"
 
 // A DescribeRulesRequest asks a broker for the topic policies and the quotas that concern the
 // sender. Kafka's APIs show them only with DescribeConfigs on the cluster. Release 0.11.0 does not
@@ -72,27 +68,3 @@ func QuotasOf(user string, all []Quota) (quotas []Quota) {
 	}
 	return quotas
 }
-
-// Key implements [kmsg.Request].
-func (*DescribeRulesRequest) Key() int16 { return DescribeRulesKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*DescribeRulesRequest) ResponseKind() kmsg.Response { return new(DescribeRulesResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *DescribeRulesRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *DescribeRulesRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*DescribeRulesResponse) Key() int16 { return DescribeRulesKey }
-
-// RequestKind implements [kmsg.Response].
-func (*DescribeRulesResponse) RequestKind() kmsg.Request { return new(DescribeRulesRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *DescribeRulesResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *DescribeRulesResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

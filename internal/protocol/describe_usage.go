@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A DescribeUsageRequest asks a broker who causes its load. Release 0.10.0 does not have this API.
 type DescribeUsageRequest struct{ own }
 
@@ -27,27 +25,3 @@ type UsageEntry struct {
 	SameRack, OtherRack int64 // parts of Fetched; the rack of the rest is unknown
 	ThrottledMs         int64
 }
-
-// Key implements [kmsg.Request].
-func (*DescribeUsageRequest) Key() int16 { return DescribeUsageKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*DescribeUsageRequest) ResponseKind() kmsg.Response { return new(DescribeUsageResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *DescribeUsageRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *DescribeUsageRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*DescribeUsageResponse) Key() int16 { return DescribeUsageKey }
-
-// RequestKind implements [kmsg.Response].
-func (*DescribeUsageResponse) RequestKind() kmsg.Request { return new(DescribeUsageRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *DescribeUsageResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *DescribeUsageResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

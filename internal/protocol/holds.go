@@ -3,8 +3,6 @@ package protocol
 import (
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/uuid"
 )
@@ -124,27 +122,3 @@ type WriteHoldsResponse struct {
 	own
 	ErrorCode int16
 }
-
-// Key implements [kmsg.Request].
-func (*WriteHoldsRequest) Key() int16 { return WriteHoldsKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*WriteHoldsRequest) ResponseKind() kmsg.Response { return new(WriteHoldsResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *WriteHoldsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *WriteHoldsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*WriteHoldsResponse) Key() int16 { return WriteHoldsKey }
-
-// RequestKind implements [kmsg.Response].
-func (*WriteHoldsResponse) RequestKind() kmsg.Request { return new(WriteHoldsRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *WriteHoldsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *WriteHoldsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

@@ -138,7 +138,7 @@ type ReportMirrorRequest struct {
 	ACLs          []SourceACL
 	Steps         []MirrorStep
 	// ReplicationFactors has one for each of Topics, in case it is new. Release 0.10.0 lacks it.
-	ReplicationFactors []int16 `own:"optional"`
+	ReplicationFactors []int16
 }
 
 // A SourceTopic is a topic of the source that is new, has more partitions, or has other settings.
@@ -220,7 +220,7 @@ type DescribeMirrorsResponse struct {
 	ErrorCode      int16
 	MetadataOffset int64 // of the last record that the broker has applied
 	Mirrors        []MirrorStatus
-	Notes          []MirrorNote `own:"optional"` // release 0.10.0 lacks it
+	Notes          []MirrorNote
 }
 
 // A MirrorNote is what an administrator should know before a switch, although the copying works.

@@ -13,7 +13,8 @@ import (
 // listeners advertise private APIs to no other client.
 const OwnSoftware = "ottla-cli"
 
-// The keys of ottla's own APIs, far above Kafka's.
+// The keys of ottla's own APIs, far above Kafka's. For each XKey, go generate writes the methods of
+// XRequest and XResponse to own_table.go.
 const (
 	RaftMessageKey = 10000 + iota
 	DescribeLagKey
@@ -50,46 +51,6 @@ const (
 	endOfOwnKeys
 )
 
-// ownAPIs has the requests of ottla's own by their keys.
-var ownAPIs = map[int16]ownAPI{
-	RaftMessageKey:        ownRequest[RaftMessageRequest](),
-	DescribeLagKey:        ownRequest[DescribeLagRequest](),
-	DescribeHealthKey:     ownRequest[DescribeHealthRequest](),
-	DescribeFormationKey:  ownRequest[DescribeFormationRequest](),
-	DescribeReplicasKey:   ownRequest[DescribeReplicasRequest](),
-	ReportLoadKey:         ownRequest[ReportLoadRequest](),
-	DescribeBalanceKey:    ownRequest[DescribeBalanceRequest](),
-	DescribeQueuesKey:     ownRequest[DescribeQueuesRequest](),
-	ReportLogEndsKey:      ownRequest[ReportLogEndsRequest](),
-	DescribeNodeKey:       ownRequest[DescribeNodeRequest](),
-	UndeleteRecordsKey:    ownRequest[UndeleteRecordsRequest](),
-	DescribeDisksKey:      ownRequest[DescribeDisksRequest](),
-	DescribeUsageKey:      ownRequest[DescribeUsageRequest](),
-	DescribePrincipalsKey: ownRequest[DescribePrincipalsRequest](),
-	CheckNodeKey:          ownRequest[CheckNodeRequest](),
-	DescribeRulesKey:      ownRequest[DescribeRulesRequest](),
-
-	FetchSchemasKey:       ownRequest[FetchSchemasRequest](),
-	AlterSchemasKey:       ownRequest[AlterSchemasRequest](),
-	CallSchemaRegistryKey: ownRequest[CallSchemaRegistryRequest](),
-
-	AlterMirrorKey:       ownRequest[AlterMirrorRequest](),
-	ReportMirrorKey:      ownRequest[ReportMirrorRequest](),
-	DescribeMirrorsKey:   ownRequest[DescribeMirrorsRequest](),
-	ProbeMirrorKey:       ownRequest[ProbeMirrorRequest](),
-	SyncMirrorKey:        ownRequest[SyncMirrorRequest](),
-	FetchMirrorSourceKey: ownRequest[FetchMirrorSourceRequest](),
-
-	AlterTableKey:     ownRequest[AlterTableRequest](),
-	WriteTableKey:     ownRequest[WriteTableRequest](),
-	DescribeTablesKey: ownRequest[DescribeTablesRequest](),
-
-	ReportAuditKey:   ownRequest[ReportAuditRequest](),
-	DescribeAuditKey: ownRequest[DescribeAuditRequest](),
-	EndSessionKey:    ownRequest[EndSessionRequest](),
-	WriteHoldsKey:    ownRequest[WriteHoldsRequest](),
-}
-
 type ownAPI struct {
 	request func() kmsg.Request
 	schema  *schema
@@ -112,17 +73,25 @@ func (o *own) SetVersion(v int16) { o.Version = v }
 func (o *own) GetVersion() int16  { return o.Version }
 func (*own) IsFlexible() bool     { return false }
 
-// isOptional reports whether a field has the tag `own:"optional"`. That is for an array that was
-// added to the end of a released message. It is left out if it is empty, and earlier releases
-// ignore it as bytes after the message.
-func isOptional(f reflect.StructField) bool { return f.Tag == `own:"optional"` }
+// omittedIfEmpty names the last positional field of four messages. It is an array, and if it is
+// empty and no added field follows, the message ends before it. That is part of these messages'
+// layout. The list is closed: a new field gets the tag `own:"added"`.
+var omittedIfEmpty = map[reflect.Type]string{
+	reflect.TypeFor[RaftMessageResponse]():     "Reply",
+	reflect.TypeFor[DescribeHealthResponse]():  "Duties",
+	reflect.TypeFor[ReportMirrorRequest]():     "ReplicationFactors",
+	reflect.TypeFor[DescribeMirrorsResponse](): "Notes",
+}
+
+// isPositional reports whether a field has a place in the body of its message.
+func isPositional(f reflect.StructField) bool { return !f.Anonymous && !isAdded(f) }
 
 // ownFields returns the schema of a message or struct.
 func ownFields(t reflect.Type) (fields []field) {
-	for i := range t.NumField() {
-		if f := t.Field(i); !f.Anonymous && !isAdded(f) {
+	for f := range t.Fields() {
+		if isPositional(f) {
 			described := ownField(f.Name, f.Type)
-			described.optional = isOptional(f)
+			described.optional = f.Name == omittedIfEmpty[t]
 			fields = append(fields, described)
 		}
 	}
@@ -152,7 +121,15 @@ func ownField(name string, t reflect.Type) field {
 // appendOwn appends the body of the message that m points to.
 func appendOwn(dst []byte, m any) []byte {
 	v := reflect.ValueOf(m).Elem()
-	return appendAdded(appendValue(dst, v), v)
+	dst = appendValue(dst, v)
+	if added := additions(v); added != nil {
+		return appendValue(dst, reflect.ValueOf(added))
+	}
+	if name, ok := omittedIfEmpty[v.Type()]; ok && v.FieldByName(name).Len() == 0 {
+		const arrayLengthBytes = 4
+		return dst[:len(dst)-arrayLengthBytes]
+	}
+	return dst
 }
 
 func appendValue(dst []byte, v reflect.Value) []byte {
@@ -184,7 +161,7 @@ func appendValue(dst []byte, v reflect.Value) []byte {
 		return dst
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); !f.Anonymous && !isAdded(f) && (!isOptional(f) || v.Field(i).Len() > 0) {
+			if isPositional(v.Type().Field(i)) {
 				dst = appendValue(dst, v.Field(i))
 			}
 		}
@@ -231,7 +208,9 @@ func readValue(b *kbin.Reader, v reflect.Value) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Type().Field(i); !f.Anonymous && !isAdded(f) && (!isOptional(f) || len(b.Src) > 0) {
+			f := v.Type().Field(i)
+			omitted := len(b.Src) == 0 && f.Name == omittedIfEmpty[v.Type()]
+			if isPositional(f) && !omitted {
 				readValue(b, v.Field(i))
 			}
 		}

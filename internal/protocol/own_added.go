@@ -71,12 +71,8 @@ func eachAdded(v reflect.Value, path string, visit func(path string, field refle
 	}
 }
 
-// appendAdded appends the added fields of a message, if any of them is not zero.
-func appendAdded(dst []byte, message reflect.Value) []byte {
-	if !hasAdded(message.Type()) {
-		return dst
-	}
-	var all []addition
+// additions returns the added fields of a message that are not zero.
+func additions(message reflect.Value) (all []addition) {
 	eachAdded(message, "", func(path string, field reflect.Value) {
 		if field.IsZero() {
 			return
@@ -87,15 +83,7 @@ func appendAdded(dst []byte, message reflect.Value) []byte {
 		}
 		all = append(all, addition{path, value})
 	})
-	if all == nil {
-		return dst
-	}
-	for i := range message.NumField() {
-		if isOptional(message.Type().Field(i)) && message.Field(i).Len() == 0 { // It was left out.
-			dst = appendValue(dst, message.Field(i))
-		}
-	}
-	return appendValue(dst, reflect.ValueOf(all))
+	return all
 }
 
 // readAdded reads what follows the other fields of a message. It ignores a field that it does not

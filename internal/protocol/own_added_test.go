@@ -42,15 +42,23 @@ func TestAddedFields(t *testing.T) {
 	}
 }
 
-func TestAddedFieldFollowsOptionalArray(t *testing.T) {
-	type message struct {
-		A int64   `own:"added"`
-		B []int16 `own:"optional"`
-	}
-	for _, want := range []message{{A: 1}, {B: []int16{2}}, {1, []int16{2}}} {
-		var got message
-		if err := readOwn(appendOwn(nil, &want), &got); err != nil || got.A != want.A || !slices.Equal(got.B, want.B) {
-			t.Errorf("got %+v, %v; want %+v", got, err, want)
+// An empty array that would end its message is written if an added field follows.
+func TestAddedFieldFollowsOmittedArray(t *testing.T) {
+	for _, factors := range [][]int16{nil, {3}} {
+		sent := &ReportMirrorRequest{Steps: []MirrorStep{{Flaws: MirrorFlaws{MissedBelow: 7}}}, ReplicationFactors: factors}
+		req, err := Decode(RequestHeader{Key: ReportMirrorKey}, sent.AppendTo(nil))
+		if err != nil {
+			t.Fatal(err)
 		}
+		if got := req.(*ReportMirrorRequest); !slices.Equal(got.Steps, sent.Steps) || !slices.Equal(got.ReplicationFactors, factors) {
+			t.Errorf("got %+v, want %+v", got, sent)
+		}
+	}
+}
+
+func TestOmittedArrayIsChecked(t *testing.T) {
+	body := append(new(ReportMirrorRequest).AppendTo(nil), 0x7f, 0, 0, 0, 0, 3)
+	if _, err := Decode(RequestHeader{Key: ReportMirrorKey}, body); err == nil {
+		t.Error("an array that is longer than the request is accepted")
 	}
 }

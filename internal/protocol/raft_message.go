@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // A RaftMessageRequest carries messages of etcd's raft between two ottla controllers. It is not
 // advertised.
 type RaftMessageRequest struct {
@@ -20,15 +18,5 @@ type RaftMessageResponse struct {
 	ErrorCode int16
 	// Reply is a message for the sender, or empty. Release 0.11.0 neither sends nor reads it. After
 	// ReadFrom it aliases the source.
-	Reply []byte `own:"optional"`
+	Reply []byte
 }
-
-func (*RaftMessageRequest) Key() int16                   { return RaftMessageKey }
-func (*RaftMessageRequest) ResponseKind() kmsg.Response  { return new(RaftMessageResponse) }
-func (m *RaftMessageRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *RaftMessageRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*RaftMessageResponse) Key() int16                   { return RaftMessageKey }
-func (*RaftMessageResponse) RequestKind() kmsg.Request    { return new(RaftMessageRequest) }
-func (m *RaftMessageResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *RaftMessageResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }

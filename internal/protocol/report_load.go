@@ -51,16 +51,6 @@ type ReportLoadResponseTopic struct {
 	Partitions []int32
 }
 
-func (*ReportLoadRequest) Key() int16                   { return ReportLoadKey }
-func (*ReportLoadRequest) ResponseKind() kmsg.Response  { return new(ReportLoadResponse) }
-func (m *ReportLoadRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *ReportLoadRequest) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
-func (*ReportLoadResponse) Key() int16                   { return ReportLoadKey }
-func (*ReportLoadResponse) RequestKind() kmsg.Request    { return new(ReportLoadRequest) }
-func (m *ReportLoadResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-func (m *ReportLoadResponse) ReadFrom(src []byte) error  { return readOwn(src, m) }
-
 // wantsLoadTag is the number of a tagged field of the answer to a heartbeat. Its one byte is 1.
 const wantsLoadTag = 10_004
 

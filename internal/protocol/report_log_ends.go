@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/base/uuid"
-)
+import "ottla/internal/base/uuid"
 
 // A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions
 // that have no leader, so that it can elect the best log. It also withdraws corrupt replicas, and
@@ -58,27 +54,3 @@ type ReportLogEndsResponse struct {
 	own
 	ErrorCode int16
 }
-
-// Key implements [kmsg.Request].
-func (*ReportLogEndsRequest) Key() int16 { return ReportLogEndsKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*ReportLogEndsRequest) ResponseKind() kmsg.Response { return new(ReportLogEndsResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *ReportLogEndsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *ReportLogEndsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*ReportLogEndsResponse) Key() int16 { return ReportLogEndsKey }
-
-// RequestKind implements [kmsg.Response].
-func (*ReportLogEndsResponse) RequestKind() kmsg.Request { return new(ReportLogEndsRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *ReportLogEndsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *ReportLogEndsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

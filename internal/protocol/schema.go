@@ -33,7 +33,7 @@ type field struct {
 	name     string
 	kind     kind
 	elem     kind  // of an array
-	optional bool  // see isOptional
+	optional bool  // the message may end before it
 	wire     int32 // bytes on the wire of a fixedKind field or element
 	memory   int32 // bytes of an array element, or of what a pointer points to, in kmsg's structs
 	in       versions

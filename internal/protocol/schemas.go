@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/base/uuid"
-)
+import "ottla/internal/base/uuid"
 
 // The APIs of the schema registry. Release 0.9.0 has none of them.
 
@@ -60,77 +56,3 @@ type CallSchemaRegistryResponse struct {
 	Status    int16 // of HTTP
 	Body      []byte
 }
-
-// Key implements [kmsg.Request].
-func (*FetchSchemasRequest) Key() int16 { return FetchSchemasKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*FetchSchemasRequest) ResponseKind() kmsg.Response { return new(FetchSchemasResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *FetchSchemasRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *FetchSchemasRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*FetchSchemasResponse) Key() int16 { return FetchSchemasKey }
-
-// RequestKind implements [kmsg.Response].
-func (*FetchSchemasResponse) RequestKind() kmsg.Request { return new(FetchSchemasRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *FetchSchemasResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *FetchSchemasResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Request].
-func (*AlterSchemasRequest) Key() int16 { return AlterSchemasKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*AlterSchemasRequest) ResponseKind() kmsg.Response { return new(AlterSchemasResponse) }
-
-// AppendTo implements [kmsg.Request].
-func (m *AlterSchemasRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *AlterSchemasRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*AlterSchemasResponse) Key() int16 { return AlterSchemasKey }
-
-// RequestKind implements [kmsg.Response].
-func (*AlterSchemasResponse) RequestKind() kmsg.Request { return new(AlterSchemasRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *AlterSchemasResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *AlterSchemasResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Request].
-func (*CallSchemaRegistryRequest) Key() int16 { return CallSchemaRegistryKey }
-
-// ResponseKind implements [kmsg.Request].
-func (*CallSchemaRegistryRequest) ResponseKind() kmsg.Response {
-	return new(CallSchemaRegistryResponse)
-}
-
-// AppendTo implements [kmsg.Request].
-func (m *CallSchemaRegistryRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Request].
-func (m *CallSchemaRegistryRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements [kmsg.Response].
-func (*CallSchemaRegistryResponse) Key() int16 { return CallSchemaRegistryKey }
-
-// RequestKind implements [kmsg.Response].
-func (*CallSchemaRegistryResponse) RequestKind() kmsg.Request { return new(CallSchemaRegistryRequest) }
-
-// AppendTo implements [kmsg.Response].
-func (m *CallSchemaRegistryResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements [kmsg.Response].
-func (m *CallSchemaRegistryResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

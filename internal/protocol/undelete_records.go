@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // An UndeleteRecordsRequest asks the leader of partitions with tiered storage to lower their log
 // start offsets, so that records within the grace time are readable again. It may be repeated.
 // Release 0.9.0 does not have this API.
@@ -37,29 +35,5 @@ type UndeleteRecordsResponsePartition struct {
 	OldestOffset        int64
 }
 
-// Key implements kmsg.Request.
-func (*UndeleteRecordsRequest) Key() int16 { return UndeleteRecordsKey }
-
 // Timeout implements kmsg.TimeoutRequest, so that a client waits as long for the response.
 func (m *UndeleteRecordsRequest) Timeout() int32 { return m.TimeoutMs }
-
-// ResponseKind implements kmsg.Request.
-func (*UndeleteRecordsRequest) ResponseKind() kmsg.Response { return new(UndeleteRecordsResponse) }
-
-// AppendTo implements kmsg.Request.
-func (m *UndeleteRecordsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements kmsg.Request.
-func (m *UndeleteRecordsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
-
-// Key implements kmsg.Response.
-func (*UndeleteRecordsResponse) Key() int16 { return UndeleteRecordsKey }
-
-// RequestKind implements kmsg.Response.
-func (*UndeleteRecordsResponse) RequestKind() kmsg.Request { return new(UndeleteRecordsRequest) }
-
-// AppendTo implements kmsg.Response.
-func (m *UndeleteRecordsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
-
-// ReadFrom implements kmsg.Response.
-func (m *UndeleteRecordsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

@@ -1,7 +1,7 @@
-// Command gen writes schema_table.go, gate_table.go and error_table.go of package protocol. It
-// takes fields, types and versions from the JSON message schemas in Apache Kafka's kafka-clients
-// jar, and the Go structs from kmsg. Run it by go generate in internal/protocol after a new release
-// of either.
+// Command gen writes schema_table.go, gate_table.go, error_table.go and own_table.go of package
+// protocol. It takes fields, types and versions from the JSON message schemas in Apache Kafka's
+// kafka-clients jar, the Go structs from kmsg, and ottla's own APIs from own.go. Run it by go
+// generate in internal/protocol after a change of any of these.
 package main
 
 import (
@@ -36,6 +36,9 @@ func main() {
 }
 
 func run() error {
+	if err := writeOwnMessages(); err != nil {
+		return err
+	}
 	jars, err := testenv.KafkaJars(context.Background())
 	if err != nil {
 		return err
