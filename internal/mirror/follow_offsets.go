@@ -311,7 +311,6 @@ func (b *logBounds) ask(ctx context.Context, leader int32) error {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 		for _, m := range resp.Mirrors {
 			for _, row := range m.Partitions {
-				row.End = row.CommittedEnd()
 				b.rows[topicpartition.ByName{Topic: row.Topic, Partition: row.Partition}] = row
 			}
 		}

@@ -2,8 +2,8 @@ package protocol
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// The APIs and tagged fields of the audit trail. Release 0.11.0 has none of them. A controller has
-// the APIs if it supports [OttlaVersion3], whether that is finalized or not.
+// The APIs and tagged fields of the audit trail. Every controller of ottla has the APIs, at any
+// level of ottla.version.
 
 // A ReportAuditRequest gives a controller entries of the audit trail. It may be repeated.
 type ReportAuditRequest struct {

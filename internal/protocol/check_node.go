@@ -1,7 +1,6 @@
 package protocol
 
-// A CheckNodeRequest asks a broker to go through the production checklist. Release 0.10.0 does not
-// have this API.
+// A CheckNodeRequest asks a broker to go through the production checklist.
 type CheckNodeRequest struct{ own }
 
 // A CheckNodeResponse has the findings of one broker.

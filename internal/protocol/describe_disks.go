@@ -1,6 +1,6 @@
 package protocol
 
-// A DescribeDisksRequest asks a broker who uses its disks. Release 0.10.0 does not have this API.
+// A DescribeDisksRequest asks a broker who uses its disks.
 type DescribeDisksRequest struct{ own }
 
 // A DescribeDisksResponse has the use of each log directory's disk, over the last ten seconds.

@@ -2,14 +2,14 @@ package protocol
 
 import "ottla/internal/base/uuid"
 
-// A DescribeNodeRequest asks a broker about its process. Release 0.9.0 does not have this API.
+// A DescribeNodeRequest asks a broker about its process.
 type DescribeNodeRequest struct{ own }
 
 // A DescribeNodeResponse describes the process of the broker that responds.
 type DescribeNodeResponse struct {
 	own
 	ErrorCode   int16
-	Release     string    // of ottla, such as 0.10.0
+	Release     string    // ottla's version number
 	UptimeMs    int64     // since the node began to start
 	Incarnation uuid.UUID // new at each start
 	// Controllers has the controllers that register at each start, since clients cannot ask them.

@@ -1,7 +1,6 @@
 package protocol
 
-// A DescribePrincipalsRequest asks a broker as whom it authenticates to other nodes. Release 0.10.0
-// does not have this API.
+// A DescribePrincipalsRequest asks a broker as whom it authenticates to other nodes.
 type DescribePrincipalsRequest struct{ own }
 
 // A DescribePrincipalsResponse has the identities of one node.

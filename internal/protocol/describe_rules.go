@@ -3,8 +3,7 @@ package protocol
 import "slices"
 
 // A DescribeRulesRequest asks a broker for the topic policies and the quotas that concern the
-// sender. Kafka's APIs show them only with DescribeConfigs on the cluster. Release 0.11.0 does not
-// have this API.
+// sender. Kafka's APIs show them only with DescribeConfigs on the cluster.
 type DescribeRulesRequest struct {
 	own
 	Topic string // one that need not exist, and whose rules are wanted too; may be empty

@@ -1,6 +1,6 @@
 package protocol
 
-// A DescribeUsageRequest asks a broker who causes its load. Release 0.10.0 does not have this API.
+// A DescribeUsageRequest asks a broker who causes its load.
 type DescribeUsageRequest struct{ own }
 
 // A DescribeUsageResponse has the load of a broker during the last WindowMs.

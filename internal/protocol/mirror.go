@@ -1,7 +1,7 @@
 package protocol
 
-// The APIs of cluster mirroring. Release 0.9.0 has none of them. They use the words of KIP-1279,
-// and none of its numbers, which are not final.
+// The APIs of cluster mirroring. They use the words of KIP-1279, and none of its numbers, which are
+// not final.
 
 // A MirrorSpec says what a mirror copies, and from where. The metadata log has it as JSON.
 type MirrorSpec struct {
@@ -35,6 +35,18 @@ const DefaultMirrorSyncMs = 5000
 
 // MirrorTimeoutMs is how long a broker waits for the source on behalf of a request.
 const MirrorTimeoutMs = 30_000
+
+// Timeout implements [kmsg.TimeoutRequest], so that a client waits for the source too.
+func (*AlterMirrorRequest) Timeout() int32 { return MirrorTimeoutMs }
+
+// Timeout implements [kmsg.TimeoutRequest], so that a client waits for the source too.
+func (*ProbeMirrorRequest) Timeout() int32 { return MirrorTimeoutMs }
+
+// Timeout implements [kmsg.TimeoutRequest], so that a client waits for the source too.
+func (*SyncMirrorRequest) Timeout() int32 { return MirrorTimeoutMs }
+
+// Timeout implements [kmsg.TimeoutRequest], so that a client waits for the source too.
+func (*FetchMirrorSourceRequest) Timeout() int32 { return MirrorTimeoutMs }
 
 // A Setting is a key and its value.
 type Setting struct {
@@ -137,7 +149,7 @@ type ReportMirrorRequest struct {
 	HasACLs       bool // ACLs has all that the mirror is to have
 	ACLs          []SourceACL
 	Steps         []MirrorStep
-	// ReplicationFactors has one for each of Topics, in case it is new. Release 0.10.0 lacks it.
+	// ReplicationFactors has one for each of Topics, in case it is new.
 	ReplicationFactors []int16
 }
 
@@ -253,7 +265,7 @@ type MirrorPartition struct {
 	Start, End int64
 	LastEpoch  int32
 	Aborted    int64
-	// Durable repeats End until the mirror stops. See [MirrorPartition.CommittedEnd].
+	// Durable repeats End until the mirror stops. It is part of the layout, and is not read.
 	Durable int64
 	// SourceEnd is the source's high watermark, as it was last seen. After a promotion it goes on
 	// showing late writes.

@@ -16,7 +16,6 @@ type RaftMessageRequest struct {
 type RaftMessageResponse struct {
 	own
 	ErrorCode int16
-	// Reply is a message for the sender, or empty. Release 0.11.0 neither sends nor reads it. After
-	// ReadFrom it aliases the source.
+	// Reply is a message for the sender, or empty. After ReadFrom it aliases the source.
 	Reply []byte
 }

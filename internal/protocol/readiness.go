@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Tagged fields about brokers that have just started. Apache Kafka and release 0.11.0 skip them.
+// Tagged fields about brokers that have just started. Apache Kafka skips them.
 const (
 	readinessTag  = 10_013 // of a BrokerHeartbeat request
 	reachCheckTag = 10_014 // of a DescribeCluster request, and of its response

@@ -2,7 +2,7 @@ package protocol
 
 import "ottla/internal/base/uuid"
 
-// The APIs of the schema registry. Release 0.9.0 has none of them.
+// The APIs of the schema registry.
 
 // A FetchSchemasRequest reads _schemas at its leader, for the registry of another broker. Unlike
 // Fetch it tells the log end offset. The fields are those of registry.Position.

@@ -6,7 +6,7 @@ import (
 	"ottla/internal/base/uuid"
 )
 
-// Tagged fields about sick brokers. Apache Kafka and release 0.9.0 skip them.
+// Tagged fields about sick brokers. Apache Kafka skips them.
 const (
 	symptomsTag = 10_006 // of a BrokerHeartbeat request
 	demotionTag = 10_007 // of its response

@@ -2,7 +2,6 @@ package protocol
 
 // An UndeleteRecordsRequest asks the leader of partitions with tiered storage to lower their log
 // start offsets, so that records within the grace time are readable again. It may be repeated.
-// Release 0.9.0 does not have this API.
 type UndeleteRecordsRequest struct {
 	own
 	Topic        string

@@ -257,7 +257,7 @@ func newPartition(row *protocol.MirrorPartition) Partition {
 		return float64(ms) / 1000
 	}
 	p := Partition{
-		Topic: row.Topic, Partition: row.Partition, Leader: row.Leader, Phase: row.Phase, Start: row.Start, End: row.CommittedEnd(), SourceEnd: row.SourceEnd, Lag: -1,
+		Topic: row.Topic, Partition: row.Partition, Leader: row.Leader, Phase: row.Phase, Start: row.Start, End: row.End, SourceEnd: row.SourceEnd, Lag: -1,
 		LagSeconds: seconds(row.LagMs), LimitSeconds: seconds(row.LimitMs), Aborted: row.Aborted, Problem: row.Problem, Message: row.Message,
 		MissedTombstones: row.MissedTombstones, StaleSource: row.StaleSource, lastEpoch: row.LastEpoch, sourceTopicID: row.SourceTopicID,
 	}

@@ -105,16 +105,6 @@ func (c *Client) send(ctx context.Context, req *protocol.AlterTableRequest) (t T
 		return t, p, err
 	}
 	broker := c.client.Broker(int(views[0].broker))
-	if (req.Op == protocol.CreateTable || req.Op == protocol.UpdateTable) && req.Spec.NeedsLevel3() {
-		// A node of release 0.11.0 would drop the settings without an error.
-		resp, err := c.request(ctx, what, broker, &protocol.AlterTableRequest{Op: req.Op, Spec: req.Spec, ValidateOnly: true})
-		if err != nil {
-			return t, p, err
-		}
-		if resp.Table.Spec != req.Spec {
-			return t, p, admin.Failed(what, kerr.UnsupportedVersion, "a node's release has no settings for values, retention and history", "upgrade all nodes, and run: ottla cluster upgrade")
-		}
-	}
 	resp, err := c.request(ctx, what, broker, req)
 	if err != nil {
 		return t, p, err

@@ -64,10 +64,8 @@ func TestPrivateRequestsGoOnlyToOttla(t *testing.T) {
 		listed         apiList
 		feature, ottla bool
 	}{
-		{"0.1.0", slices.Concat(produce, apis(0, 10001)), false, true},
-		{"0.9.0", slices.Concat(produce, apis(0, 10001, 10002, 10004, 10006, 10007)), false, true},
-		{"0.10.0 under Kafka's controllers", slices.Concat(produce,
-			apis(0, 10001, 10002, 10004, 10006, 10007, 10009, 10010, 10011, 10012, 10013, 10014, 10016, 10017, 10018, 10019)), false, true},
+		{"this release under Kafka's controllers", slices.Concat(produce, PrivateAPIs()), false, true},
+		{"an earlier release with fewer APIs", slices.Concat(produce, apis(0, 10001, 10002, 10004, 10006, 10007)), false, true},
 		{"a later release with more APIs", slices.Concat(produce, PrivateAPIs(), apis(0, 10999)), false, true},
 		{"a later release with more versions", slices.Concat(produce, apis(1, 10001)), true, true},
 		{"Apache Kafka", produce, false, false},

@@ -34,9 +34,9 @@ func HasAPI(resp *kmsg.ApiVersionsResponse, key int16) bool {
 	return listed && (key < firstPrivateKey || isOttla(resp))
 }
 
-// isOttla goes by the feature ottla.version. Releases before 0.10.0 do not list that, nor does a
-// broker whose controllers run Apache Kafka. They are known by their private APIs: each release has
-// only appended to that list, which has version 0 of each API and lacks the controllers' keys.
+// isOttla goes by the feature ottla.version. A broker whose controllers run Apache Kafka does not
+// list that. It is known by its private APIs: each release only appends to that list, which has
+// version 0 of each API and lacks the controllers' keys.
 func isOttla(resp *kmsg.ApiVersionsResponse) bool {
 	if slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == protocol.FeatureOttla }) {
 		return true
