@@ -18,7 +18,7 @@ import (
 	"ottla"
 )
 
-// TestInfo: a program learns the node's id, and whether this start formatted its directory.
+// TestInfo: a program learns the node's id, and whether this start founded its cluster.
 func TestInfo(t *testing.T) {
 	c := ottla.Config{Dir: t.TempDir(), Properties: map[string]string{"node.id": "7"}}
 	for _, first := range []bool{true, false} {
@@ -26,8 +26,8 @@ func TestInfo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if id, formatted := b.NodeID(), b.Info().Formatted; id != 7 || formatted != first {
-			t.Errorf("first start: %t, node id %d, formatted: %t", first, id, formatted)
+		if id, founded := b.Info().NodeID, b.Info().Founded; id != 7 || founded != first {
+			t.Errorf("first start: %t, node id %d, founded: %t", first, id, founded)
 		}
 		if err := b.Close(); err != nil {
 			t.Fatal(err)

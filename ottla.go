@@ -270,9 +270,6 @@ func (b *Broker) ConsoleURL() string {
 // free port.
 func (b *Broker) SchemaRegistryURL() string { return b.node.SchemaRegistryURL() }
 
-// NodeID returns node.id.
-func (b *Broker) NodeID() int32 { return b.config.NodeID() }
-
 // Info describes the node, for a greeting.
 func (b *Broker) Info() node.Info { return b.node.Info() }
 

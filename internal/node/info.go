@@ -20,7 +20,6 @@ type Info struct {
 	NodeID             int32
 	ClusterID          string
 	Founded            bool // this start made the cluster
-	Formatted          bool // this start formatted a log directory that was empty
 	Broker, Controller bool
 	Endpoints          []config.Endpoint // for clients, as advertised
 	LogDirs            []string
@@ -34,7 +33,7 @@ type Info struct {
 // Info returns what this node is. Took is the time from Start to ready.
 func (n *Node) Info() Info {
 	info := Info{
-		NodeID: n.view.NodeID, ClusterID: n.view.ClusterID, Founded: n.bootstrap.Founded(), Formatted: n.bootstrap.Formatted(), Broker: n.view.Static.IsBroker(), Controller: n.view.Static.IsController(),
+		NodeID: n.view.NodeID, ClusterID: n.view.ClusterID, Founded: n.bootstrap.Founded(), Broker: n.view.Static.IsBroker(), Controller: n.view.Static.IsController(),
 		Endpoints: n.listeners.Advertised(protocol.OnBroker), LogDirs: n.view.Static.LogDirs(), MetadataVersion: n.view.Image().MetadataVersion(), Took: n.took,
 		MemoryLimit: n.view.Static.Bytes("ottla.memory.limit"),
 	}

@@ -41,11 +41,10 @@ type Bootstrap struct {
 	dirs   *logdirs.Set
 	logger *slog.Logger
 
-	known     *storage.Dir            // says which cluster this is; nil on the node's first start
-	replaced  []string                // ids of log directories that are gone; see noteReplaced
-	founder   atomic.Pointer[founder] // what other controllers are told
-	formatted bool
-	founded   bool
+	known    *storage.Dir            // says which cluster this is; nil on the node's first start
+	replaced []string                // ids of log directories that are gone; see noteReplaced
+	founder  atomic.Pointer[founder] // what other controllers are told
+	founded  bool
 }
 
 // New returns the bootstrap of a node that is starting.
@@ -55,9 +54,6 @@ func New(o Options) *Bootstrap {
 
 // FirstStart reports whether FindCluster found no log directory that belongs to a cluster.
 func (b *Bootstrap) FirstStart() bool { return b.known == nil }
-
-// Formatted reports whether this start has formatted a log directory.
-func (b *Bootstrap) Formatted() bool { return b.formatted }
 
 // Founded reports whether this start has created the cluster. With several controllers that is
 // unknown, and the result is false.

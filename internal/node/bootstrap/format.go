@@ -38,7 +38,6 @@ func (b *Bootstrap) FormatDirs() error {
 			if err := d.Format(b.view.ClusterID, b.view.NodeID); err != nil {
 				return err
 			}
-			b.formatted = true
 			if b.declaredNew(d) {
 				if err := b.noteReplaced(append(b.replaced, anyReplaced)); err != nil {
 					return err
