@@ -83,12 +83,7 @@ func (a *app) balanceStatus() *cobra.Command {
 		example: "ottla balance status\nottla balance status -w",
 		args:    cobra.NoArgs, result: admin.BalanceStatus{},
 		flags: func(f *pflag.FlagSet) { f.BoolVarP(&watch, "watch", "w", false, "refresh continuously") },
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			for {
 				is, err := a.ask(client).Balance(ctx)
 				if err != nil {
@@ -104,7 +99,7 @@ func (a *app) balanceStatus() *cobra.Command {
 					return err
 				}
 			}
-		},
+		}),
 	})
 }
 
@@ -126,18 +121,13 @@ func (a *app) balancePlan() *cobra.Command {
 		use: "plan", short: "Show the planned partition reassignments without running them, even if balancing is paused.",
 		example: "ottla balance plan",
 		args:    cobra.NoArgs, result: []admin.Move{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			plan, err := a.plan(ctx, client)
 			if err != nil {
 				return err
 			}
 			return planListing.show(a, plan)
-		},
+		}),
 	})
 }
 
@@ -192,12 +182,7 @@ func (a *app) balancePause() *cobra.Command {
 		example: "ottla balance pause\nottla balance pause --undo",
 		args:    cobra.NoArgs,
 		flags:   func(f *pflag.FlagSet) { f.BoolVar(&undo, "undo", false, "resume automatic rebalancing") },
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			if err := a.ask(client).PauseBalance(ctx, !undo, false); err != nil {
 				return err
 			}
@@ -207,7 +192,7 @@ func (a *app) balancePause() *cobra.Command {
 			}
 			a.note("%s", told)
 			return nil
-		},
+		}),
 	})
 }
 
@@ -216,17 +201,12 @@ func (a *app) balanceHistory() *cobra.Command {
 		use: "history", short: "Show past rebalancing moves and their reasons, newest first.",
 		example: "ottla balance history",
 		args:    cobra.NoArgs, result: []admin.Move{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			moved, err := a.ask(client).Moved(ctx)
 			if err != nil {
 				return err
 			}
 			return historyListing.show(a, moved)
-		},
+		}),
 	})
 }

@@ -75,18 +75,13 @@ func (a *app) brokerList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List brokers with their load, free space, version and uptime.",
 		example: "ottla broker list\nottla broker list -o json", result: []admin.Broker{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			rows, err := a.brokerRows(ctx, client)
 			if err != nil {
 				return err
 			}
 			return brokerListing.show(a, rows)
-		},
+		}),
 	})
 }
 

@@ -20,6 +20,19 @@ import (
 	"ottla/internal/protocol/handshake"
 )
 
+// withClient returns a leaf's run function that connects to the cluster, calls run, and closes the
+// client. A command that checks its arguments does so first, and then calls dial itself.
+func (a *app) withClient(run func(ctx context.Context, client *kgo.Client, args []string) error) func(context.Context, []string) error {
+	return func(ctx context.Context, args []string) error {
+		client, err := a.dial(ctx)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return run(ctx, client, args)
+	}
+}
+
 // dial returns a client that is connected to a broker and set up as the flags say. Extra options
 // override the flags. The caller closes the client.
 func (a *app) dial(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -20,12 +21,7 @@ func (a *app) clusterStatus() *cobra.Command {
 	return a.leaf(leaf{
 		use: "status", short: "Show a summary of the cluster: brokers, topics, offline and under-replicated partitions.",
 		example: "ottla cluster status\nottla cluster status -o json", result: admin.ClusterStatus{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			c := a.ask(client)
 			s, err := c.Status(ctx)
 			if err != nil {
@@ -46,7 +42,7 @@ func (a *app) clusterStatus() *cobra.Command {
 					{"not at preferred leader", humanize.Count(s.NotPreferred)},
 				}, []bool{false, false})
 			})
-		},
+		}),
 	})
 }
 
@@ -64,17 +60,12 @@ func (a *app) clusterFeatures() *cobra.Command {
 	return a.leaf(leaf{
 		use: "features", short: "Show the cluster's feature levels, such as metadata.version.",
 		example: "ottla cluster features\nottla cluster features -o json", result: []admin.Feature{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			rows, err := admin.Features(ctx, a.ask(client))
 			if err != nil {
 				return err
 			}
 			return featureListing.show(a, rows)
-		},
+		}),
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/protocol"
@@ -33,12 +34,7 @@ func (a *app) clusterUpgrade() *cobra.Command {
 			f.StringVar(&metadata, "metadata", "", "only raise metadata.version, and to this `release`")
 			a.changes(f)
 		},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			var level protocol.MetadataVersion
 			if metadata != "" {
 				var ok bool
@@ -69,6 +65,6 @@ func (a *app) clusterUpgrade() *cobra.Command {
 				return err
 			}
 			return lines(a, changes, featureChangeLine)
-		},
+		}),
 	})
 }

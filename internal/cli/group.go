@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -47,12 +48,7 @@ func (a *app) groupList() *cobra.Command {
 			f.StringSliceVar(&states, "state", nil, "only groups in these states, such as Stable, Empty or Dead")
 			f.StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			groups, incomplete := matchGroups(ctx, a.adminOf(client), args, regex)
 			if incomplete != nil && len(groups) == 0 {
 				return incomplete
@@ -60,13 +56,14 @@ func (a *app) groupList() *cobra.Command {
 			groups = slices.DeleteFunc(groups, func(g kadm.ListedGroup) bool { return !among(states, g.State) || !among(types, g.GroupType) })
 			rows := admin.UnknownLags(groups)
 			if a.format != "name" {
+				var err error
 				// Listing needs fewer permissions than describing, so this is no failure.
 				if rows, err = a.ask(client).GroupLags(ctx, groups); err != nil {
 					a.note("the lags are unknown: %s", err)
 				}
 			}
 			return errors.Join(groupListing.show(a, rows), incomplete)
-		},
+		}),
 	})
 }
 
@@ -114,12 +111,7 @@ func (a *app) groupDelete() *cobra.Command {
 		example: "ottla group delete old-job\nottla group delete 'test-*' --yes\nottla group delete -r '^console-' --dry-run",
 		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) { a.deletionFlags(f, &how, "group") },
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			groups, err := matchGroups(ctx, a.adminOf(client), args, how.regex)
 			if err != nil && !(how.ifExists && errors.Is(err, kerr.GroupIDNotFound)) {
 				return err
@@ -129,6 +121,6 @@ func (a *app) groupDelete() *cobra.Command {
 				names = append(names, g.Group)
 			}
 			return a.delete("group", "all offsets", names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteGroups(ctx, names...) })
-		},
+		}),
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -33,12 +34,7 @@ func (a *app) partitionList() *cobra.Command {
 			f.BoolVar(&troubled, "troubled", false, "only partitions that match any of these filters")
 			f.BoolVar(&notPreferred, "not-preferred", false, "only partitions whose leader is not the preferred replica")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			some := under || underMinISR || atMinISR || offline || troubled || notPreferred
 			topics, err := a.matchTopics(ctx, kadm.NewClient(client), args, regex, internal || some)
 			if err != nil {
@@ -53,7 +49,7 @@ func (a *app) partitionList() *cobra.Command {
 			})
 			a.noteAge(c)
 			return partitionListing.show(a, rows)
-		},
+		}),
 	})
 }
 

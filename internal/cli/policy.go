@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -51,12 +52,7 @@ func (a *app) policyList() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&topic, "topic", "", "only the rules that govern a topic of this name")
 		},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			rules, err := a.ask(client).Rules(ctx, protocol.DescribeRulesRequest{Topic: topic, Violations: true})
 			if errors.Is(err, admin.ErrNoRules) {
 				rules.Policies, err = admin.Policies(ctx, a.ask(client))
@@ -71,7 +67,7 @@ func (a *app) policyList() *cobra.Command {
 			rows := admin.JoinViolations(rules.Policies, rules.Violations)
 			defer a.noteViolations(rows)
 			return policyListing.show(a, rows)
-		},
+		}),
 	})
 }
 
@@ -165,12 +161,7 @@ func (a *app) policyUnset() *cobra.Command {
 	return a.leaf(leaf{
 		use: "unset PROPERTY…", short: "Remove rules of a topic policy.", example: "ottla policy unset --prefix shop. retention.ms",
 		args: cobra.MinimumNArgs(1), result: []admin.Policy{}, flags: a.policyFlags(&prefix),
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			rules, err := admin.Policies(ctx, a.ask(client))
 			if err != nil {
 				return err
@@ -186,7 +177,7 @@ func (a *app) policyUnset() *cobra.Command {
 				return err
 			}
 			return a.printRules("removed", admin.JoinViolations(rules, nil))
-		},
+		}),
 	})
 }
 

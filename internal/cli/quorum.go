@@ -53,18 +53,13 @@ func (a *app) quorumStatus() *cobra.Command {
 	return a.leaf(leaf{
 		use: "status", short: "Describe the metadata quorum: leader, voters, observers and their lag.",
 		example: "ottla quorum status\nottla quorum status -o wide", result: admin.QuorumStatus{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			s, err := a.ask(client).Quorum(ctx)
 			if err != nil {
 				return err
 			}
 			return a.showOne(s, number(s.Leader), func(w io.Writer) { writeQuorum(w, s, a.format == "wide") })
-		},
+		}),
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/protocol"
@@ -34,12 +35,7 @@ var quotaListing = listing[admin.Quota]{
 func (a *app) quotaList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List all quotas, or your own if you may not describe the cluster's settings.", example: "ottla quota list", args: cobra.NoArgs, result: []admin.Quota{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			rules, err := a.ask(client).Rules(ctx, protocol.DescribeRulesRequest{})
 			rows := admin.SortQuotas(rules.Quotas)
 			if errors.Is(err, admin.ErrNoRules) {
@@ -49,7 +45,7 @@ func (a *app) quotaList() *cobra.Command {
 				return err
 			}
 			return quotaListing.show(a, rows)
-		},
+		}),
 	})
 }
 

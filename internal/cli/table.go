@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/tables"
 	"ottla/internal/protocol"
@@ -18,14 +19,9 @@ func (a *app) tables() *cobra.Command {
 
 // withTables returns the run function of a command that administers tables.
 func (a *app) withTables(run func(ctx context.Context, c *tables.Client, args []string) error) func(context.Context, []string) error {
-	return func(ctx context.Context, args []string) error {
-		client, err := a.dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer client.Close()
+	return a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 		return run(ctx, tables.New(client, a.timeout), args)
-	}
+	})
 }
 
 // withTable is withTables for a command about one table. A topic stands for its default table name.

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -50,12 +51,7 @@ func (a *app) topicList() *cobra.Command {
 			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.BoolVar(&internal, "internal", false, "include internal topics")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			adm := kadm.NewClient(client)
 			details, err := a.matchTopics(ctx, adm, args, regex, internal)
 			if err != nil {
@@ -72,7 +68,7 @@ func (a *app) topicList() *cobra.Command {
 				return lines(a, []admin.Topic(nil), nil)
 			}
 			return topicListing.show(a, rows)
-		},
+		}),
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -66,12 +67,7 @@ func (a *app) topicDelete() *cobra.Command {
 			a.deletionFlags(f, &how, "topic")
 			guard.flag(f, "a named topic")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			topics, err := a.matchTopics(ctx, a.adminOf(client), args, how.regex, false)
 			if err != nil && !(how.ifExists && errors.Is(err, kerr.UnknownTopicOrPartition)) {
 				return err
@@ -91,6 +87,6 @@ func (a *app) topicDelete() *cobra.Command {
 					strings.Join(tiered, ", "), humanize.ExactMillis(grace.Milliseconds()))
 			}
 			return a.delete("topic", humanize.Plural(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
-		},
+		}),
 	})
 }

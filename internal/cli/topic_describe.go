@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -45,12 +46,7 @@ func (a *app) topicDescribe() *cobra.Command {
 			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.StringSliceVar(&names, "topic", nil, "topics, as an alternative to the arguments")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			patterns := append(args, names...)
 			topics, err := a.matchTopics(ctx, kadm.NewClient(client), patterns, regex, false)
 			if err != nil {
@@ -76,7 +72,7 @@ func (a *app) topicDescribe() *cobra.Command {
 				}
 			}
 			return a.showTopics(details)
-		},
+		}),
 	})
 }
 

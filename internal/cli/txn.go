@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -54,12 +55,7 @@ func (a *app) txnList() *cobra.Command {
 			f.StringSliceVar(&states, "state", nil, "only those in these states, such as Ongoing or CompleteCommit")
 			f.DurationVar(&longer, "longer-than", 0, "only transactions that have been open for longer")
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			idle := longer <= 0 && (among(states, "Empty") || among(states, "CompleteCommit") || among(states, "CompleteAbort"))
 			all, incomplete := matchTxns(ctx, a.ask(client), args, regex, idle)
 			var rows []admin.Txn
@@ -72,7 +68,7 @@ func (a *app) txnList() *cobra.Command {
 				return incomplete
 			}
 			return errors.Join(txnListing.show(a, rows), incomplete)
-		},
+		}),
 	})
 }
 
@@ -93,12 +89,7 @@ func (a *app) txnDescribe() *cobra.Command {
 		use: "describe ID", short: "Show a transactional id: its producer, its transaction, and the partitions in it.",
 		example: "ottla txn describe orders-writer-0",
 		args:    cobra.ExactArgs(1), complete: a.completeTxns, result: admin.Txn{},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			rows, err := matchTxns(ctx, a.ask(client), []string{args[0]}, false, true)
 			if len(rows) != 1 {
 				return cmp.Or(err, usagef("txn describe: %s matches %s; name one (see: ottla txn list)", args[0], humanize.Plural(len(rows), "transactional id")))
@@ -113,7 +104,7 @@ func (a *app) txnDescribe() *cobra.Command {
 					fmt.Fprintf(w, "  %s-%d\n", p.Topic, p.Partition)
 				}
 			})
-		},
+		}),
 	})
 }
 
@@ -128,12 +119,7 @@ func (a *app) txnAbort() *cobra.Command {
 		example: "ottla txn abort orders-writer-0\nottla txn abort 'old-job-*' --yes",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTxns, result: []TxnAborted{},
 		flags: a.changes,
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			all, err := matchTxns(ctx, a.ask(client), args, false, false)
 			if err != nil {
 				return err
@@ -159,6 +145,6 @@ func (a *app) txnAbort() *cobra.Command {
 				aborted = append(aborted, TxnAborted{id})
 			}
 			return errors.Join(err, lines(a, aborted, func(t TxnAborted) (string, string) { return t.ID, "aborted the transaction of " + t.ID }))
-		},
+		}),
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/quote"
@@ -34,15 +35,10 @@ func (a *app) userList() *cobra.Command {
 	return a.leaf(leaf{
 		use: "list", short: "List the SCRAM users.",
 		example: "ottla user list", args: cobra.NoArgs, result: []admin.User{},
-		run: func(ctx context.Context, _ []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			users, err := a.ask(client).Users(ctx)
 			return errors.Join(err, userListing.show(a, users))
-		},
+		}),
 	})
 }
 
@@ -153,12 +149,7 @@ func (a *app) userDelete() *cobra.Command {
 			guard.flag(f, "a user")
 			a.changes(f)
 		},
-		run: func(ctx context.Context, args []string) error {
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
+		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
 			users, err := a.ask(client).Users(ctx, args...)
 			if err != nil {
 				return err
@@ -181,6 +172,6 @@ func (a *app) userDelete() *cobra.Command {
 				}
 				return failures, nil
 			})
-		},
+		}),
 	})
 }
