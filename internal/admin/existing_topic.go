@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/config"
 )
 
@@ -78,9 +78,7 @@ func layoutDifferences(wanted *kmsg.CreateTopicsRequestTopic, actual kadm.TopicD
 }
 
 // replicaList formats brokers as --replica-assignment takes them: 1:2:3.
-func replicaList(brokers []int32) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(brokers), "[]"), " ", ":")
-}
+func replicaList(brokers []int32) string { return humanize.JoinIDs(brokers, ":") }
 
 // settingDifferences compares settings with the values in effect, wherever those are set.
 func settingDifferences(wanted []kmsg.CreateTopicsRequestTopicConfig, actual []Setting) (out []Difference) {

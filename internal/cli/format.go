@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"ottla/internal/base/humanize"
@@ -14,27 +12,10 @@ import (
 func number[N humanize.Integer](n N) string { return strconv.FormatInt(int64(n), 10) }
 
 // ids formats node ids as 1,2,3, or as - if there are none.
-func ids(list []int32) string {
-	if len(list) == 0 {
-		return "-"
-	}
-	var b strings.Builder
-	for i, id := range list {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.WriteString(strconv.Itoa(int(id)))
-	}
-	return b.String()
-}
+func ids(list []int32) string { return orDash(humanize.JoinIDs(list, ",")) }
 
 // few names the first five and counts the rest.
-func few(names []string) string {
-	if len(names) <= 5 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:5], ", "), len(names)-5)
-}
+func few(names []string) string { return humanize.Few(names, 5) }
 
 func orDash(s string) string {
 	if s == "" {

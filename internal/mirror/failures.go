@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/humanize"
 )
 
 // failures are the errors of a connection that are not those of one partition, by what has failed.
@@ -80,10 +81,7 @@ const maxSentence = 2000
 // sentence returns the sentence that something has failed, and why.
 func sentence(what string, err error) string {
 	text := strings.ToUpper(what[:1]) + what[1:] + ": " + err.Error()
-	if len(text) > maxSentence {
-		text = strings.ToValidUTF8(text[:maxSentence], "") + "…"
-	}
-	return strings.TrimSuffix(text, ".") + "."
+	return strings.TrimSuffix(humanize.Truncate(text, maxSentence), ".") + "."
 }
 
 // An errorList joins the errors of many topics or groups into one of bounded length.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
 )
 
@@ -149,12 +149,7 @@ func (c *Conn) note(n Notice, h protocol.RequestHeader, attrs ...any) {
 // hintBytes is how much is logged of a text that may repeat what a client has sent.
 const hintBytes = 500
 
-func shorten(text string) string {
-	if len(text) <= hintBytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:hintBytes], "") + "…"
-}
+func shorten(text string) string { return humanize.Truncate(text, hintBytes) }
 
 // A hintClient is a client id with the API that it has called.
 type hintClient struct {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/schema/registry/state"
 )
@@ -15,13 +16,7 @@ type notes []string
 func (n *notes) notef(format string, args ...any) { *n = append(*n, fmt.Sprintf(format, args...)) }
 
 // some names the first few items.
-func some(items []string) string {
-	const most = 3
-	if len(items) <= most {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:most], ", "), len(items)-most)
-}
+func some(items []string) string { return humanize.Few(items, 3) }
 
 // noteSecrets tells of the rules and metadata that depend on keys which only the source has.
 func (n *notes) noteSecrets(source *Snapshot) {

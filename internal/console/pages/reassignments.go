@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -107,17 +105,9 @@ func (n NewReplicas) plan(t admin.TopicDetail) ([]admin.Reassignment, error) {
 func (n NewReplicas) command(topic string) string {
 	flags := "--cancel"
 	if !n.Cancel {
-		flags = "--to " + joinIDs(n.Brokers, ",") + " --no-wait"
+		flags = "--to " + humanize.JoinIDs(n.Brokers, ",") + " --no-wait"
 	}
-	return quote.Command("ottla partition move", flags, topic+":"+joinIDs(n.Partitions, ","))
-}
-
-func joinIDs(ids []int32, separator string) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = strconv.Itoa(int(id))
-	}
-	return strings.Join(texts, separator)
+	return quote.Command("ottla partition move", flags, topic+":"+humanize.JoinIDs(n.Partitions, ","))
 }
 
 func partitionsOf(moves []admin.Reassignment) string {
@@ -170,7 +160,7 @@ func (p *Pages) explainMoves(ctx context.Context, c *Change, moves []admin.Reass
 		c.note("%s %s copied without a throttle; the command has --throttle. Clients go on meanwhile.", humanize.Plural(copies, "replica"), humanize.Word(copies, "is", "are"))
 	}
 	c.note("Automatic balancing may move the partitions again, unless it is paused.")
-	what := fmt.Sprintf("%s to %s %s", partitionsOf(moves), humanize.Word(len(to), "broker", "brokers"), joinIDs(to, ", "))
+	what := fmt.Sprintf("%s to %s %s", partitionsOf(moves), humanize.Word(len(to), "broker", "brokers"), humanize.JoinIDs(to, ", "))
 	c.say(severity, fmt.Sprintf("Moves %s. The preferred leader is broker %d.", what, to[0]), fmt.Sprintf("Started to move %s.", what))
 	return nil
 }

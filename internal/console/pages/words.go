@@ -26,8 +26,8 @@ func brokers(ids []int32) string {
 const namesInAList = 3
 
 func list(names []string) string {
-	if more := len(names) - namesInAList; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namesInAList], ", "), more)
+	if len(names) > namesInAList {
+		return humanize.Few(names, namesInAList)
 	}
 	return series(names)
 }

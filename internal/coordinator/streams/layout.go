@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/protocol/records"
 )
 
@@ -96,13 +96,7 @@ func misfit(format string, args ...any) Layout {
 }
 
 // some names the first few topics, and counts the others.
-func some(topics []string) string {
-	const few = 3
-	if len(topics) <= few {
-		return strings.Join(topics, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(topics[:few], ", "), len(topics)-few)
-}
+func some(topics []string) string { return humanize.Few(topics, 3) }
 
 func (t *Topology) missingSources(existing func(topic string) int32) (missing []string) {
 	for _, s := range t.Record.Subtopologies {

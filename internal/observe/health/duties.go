@@ -102,7 +102,7 @@ func subjects(stalled []duty.State) string {
 	for _, s := range stalled {
 		if !named[s.Subject] {
 			named[s.Subject] = true
-			names = append(names, shorten(s.Subject, maxSubject))
+			names = append(names, humanize.Truncate(s.Subject, maxSubject))
 		}
 	}
 	return "This concerns " + list(names, len(names)) + "."
@@ -115,14 +115,7 @@ func cause(stalled []duty.State) string {
 	if i < 0 || stalled[i].Duty == duty.Table {
 		return ""
 	}
-	return sentence(shorten(stalled[i].Err.Error(), maxCause))
-}
-
-func shorten(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes], "") + "…"
+	return sentence(humanize.Truncate(stalled[i].Err.Error(), maxCause))
 }
 
 // uploadBacklog says what waits for tiered storage. Clients notice that when a disk is full, which

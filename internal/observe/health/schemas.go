@@ -1,11 +1,6 @@
 package health
 
-import (
-	"fmt"
-	"strings"
-
-	"ottla/internal/base/humanize"
-)
+import "ottla/internal/base/humanize"
 
 // StoredSchemas names the versions in the schema registry that do not fully work.
 type StoredSchemas struct {
@@ -18,14 +13,9 @@ func (s StoredSchemas) problems() (problems []Problem) {
 		if len(versions) == 0 {
 			return
 		}
-		const most = 5
-		names := strings.Join(versions[:min(len(versions), most)], ", ")
-		if len(versions) > most {
-			names += fmt.Sprintf(" and %d more", len(versions)-most)
-		}
 		problems = append(problems, Problem{Kind: UnusableSchemas, Severity: Warning, subject: what,
 			What:  "The schema registry has " + humanize.PluralOf(len(versions), "version", "versions") + " " + what,
-			Means: "Affected: " + names + ". " + means})
+			Means: "Affected: " + humanize.Few(versions, 5) + ". " + means})
 	}
 	add(s.Unparsable, "that it cannot parse", "Clients get the stored text, but ottla cannot compare new versions with it, or validate and decode records by it. "+
 		"Register a corrected version at the level NONE. Then delete the old one softly, which keeps its id readable.")

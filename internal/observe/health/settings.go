@@ -39,7 +39,7 @@ func (s *FaultySettings) problems() (out []Problem) {
 		}
 		out = append(out, Problem{Kind: DeadLetterTopic, Severity: Warning, Path: groupsPage + "/" + url.PathEscape(d.Group), subject: d.Group,
 			What: fmt.Sprintf("Dead letters of group %s cannot be written", d.Group),
-			Means: sentence(shorten(d.Why.Error(), maxCause)) + " Failed jobs wait for that, and enough of them stop the queue. To keep them in a built-in topic instead, run `" +
+			Means: sentence(humanize.Truncate(d.Why.Error(), maxCause)) + " Failed jobs wait for that, and enough of them stop the queue. To keep them in a built-in topic instead, run `" +
 				quote.Command("ottla config unset group", "", d.Group, "errors.deadletterqueue.topic.name") + "`."})
 	}
 	if others > 0 {
@@ -66,7 +66,7 @@ func (s *FaultySettings) problems() (out []Problem) {
 func listUnpermitted(all []Unpermitted, format string) string {
 	var clauses []string
 	for _, u := range all[:min(len(all), namesInAList)] {
-		clauses = append(clauses, fmt.Sprintf(format, quote.Words(shorten(u.Name, maxSubject)), shorten(u.Owner, maxSubject), u.Topic))
+		clauses = append(clauses, fmt.Sprintf(format, quote.Words(humanize.Truncate(u.Name, maxSubject)), humanize.Truncate(u.Owner, maxSubject), u.Topic))
 	}
 	return sentence(list(clauses, len(all)))
 }

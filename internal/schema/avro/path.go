@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
 )
 
@@ -27,13 +28,7 @@ func itemStep(i int64) string      { return fmt.Sprintf("[%d]", i) }
 func keyStep(key string) string    { return fmt.Sprintf("[%q]", clip(key)) }
 
 // clip shortens a user's text for a message.
-func clip(s string) string {
-	const most = 200
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+func clip(s string) string { return humanize.Truncate(s, 200) }
 
 // A mismatch is why a value is not of its type. Its path grows as the walk returns, so a walk that
 // succeeds pays nothing for it.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
 )
 
@@ -155,13 +156,7 @@ func appendString(b []byte, s string) []byte {
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // clip shortens a user's text for a message.
-func clip(s string) string {
-	const limit = 200 // bytes
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}
+func clip(s string) string { return humanize.Truncate(s, 200) }
 
 // A decimal is the number digits × 10^exponent.
 type decimal struct {

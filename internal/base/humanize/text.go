@@ -1,0 +1,33 @@
+package humanize
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Few lists the first n names and counts the others: a, b, c and 2 more.
+func Few(names []string, n int) string {
+	if len(names) <= n {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], ", "), len(names)-n)
+}
+
+// JoinIDs formats node ids or partition numbers with a separator: 1,2,3.
+func JoinIDs(ids []int32, separator string) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(texts, separator)
+}
+
+// Truncate returns text if it has at most maxBytes. Otherwise it returns the valid UTF-8 in the
+// first maxBytes, followed by an ellipsis.
+func Truncate(text string, maxBytes int) string {
+	if len(text) <= maxBytes {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
+}
