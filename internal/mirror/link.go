@@ -60,15 +60,7 @@ func newLink(s *Service, name string, img *metadata.Image) *link {
 }
 
 // wake has the link look at its partitions again.
-func (l *link) wake() { notify(l.news) }
-
-// notify fills a channel of one slot, unless it is full.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (l *link) wake() { sleep.Wake(l.news) }
 
 func (l *link) run() {
 	poll := sleep.Backoff{Min: minPoll, Max: maxPoll}

@@ -60,7 +60,7 @@ func newWatcher(c *connection) *watcher {
 func (w *watcher) survey() *survey { return w.latest.Load() }
 
 // lookSoon asks for a new survey.
-func (w *watcher) lookSoon() { notify(w.hurry) }
+func (w *watcher) lookSoon() { sleep.Wake(w.hurry) }
 
 func (w *watcher) run() {
 	// Errors ask for surveys for as long as they last.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/sleep"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/protocol"
 	"ottla/internal/queue/state"
@@ -87,12 +88,7 @@ func (p *partition) timeLocked(now time.Time) int64 {
 	return now.UnixMilli()
 }
 
-func (p *partition) kick() {
-	select {
-	case p.kicks <- struct{}{}:
-	default: // it has a token
-	}
-}
+func (p *partition) kick() { sleep.Wake(p.kicks) }
 
 // lock locks p.mu, and brings the state up to date with the settings and the log start offset.
 func (p *partition) lock() {

@@ -53,14 +53,6 @@ func (d *Dir) start() context.Context {
 	return ctx
 }
 
-// nudge wakes whoever waits on c, which has one slot, now or when they next look.
-func nudge(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // awaitWake waits for a value on c. It returns false if ctx ends first.
 func awaitWake[T any](ctx context.Context, c <-chan T) bool {
 	select {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/journal"
 )
@@ -259,7 +260,7 @@ func (c *committer) begin(g *group) (*journal.Commit, error) {
 		l.dir.gate.noteInFlight(g.ends[i])
 	}
 	if j.WantedGrowth() > 0 {
-		nudge(c.grow)
+		sleep.Wake(c.grow)
 	}
 	return commit, nil
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/segment"
 )
 
@@ -32,7 +33,7 @@ const slowToFree = 30 * time.Second
 // request asks for so many bytes of free space. It does not wait.
 func (e *evictor) request(bytes int64) {
 	e.wanted.Store(bytes)
-	nudge(e.wake)
+	sleep.Wake(e.wake)
 }
 
 func (e *evictor) run(ctx context.Context) {

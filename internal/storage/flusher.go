@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/iosched"
 )
 
@@ -79,7 +80,7 @@ func (f *flusher) schedule(l *Log, by int64) {
 	switch {
 	case !first:
 	case by != atOnce:
-		nudge(f.changed)
+		sleep.Wake(f.changed)
 	case !l.committer.offer(l, true):
 		f.bypass(l)
 	}
@@ -119,7 +120,7 @@ func (f *flusher) bypass(l *Log) {
 	begin := f.mayBeginLocked()
 	f.mu.Unlock()
 	if begin {
-		nudge(f.changed)
+		sleep.Wake(f.changed)
 	}
 }
 
@@ -270,7 +271,7 @@ func (f *flusher) work(ctx context.Context, job syncJob) {
 		more := f.mayBeginLocked() // the place of a group may be free
 		f.mu.Unlock()
 		if more {
-			nudge(f.changed)
+			sleep.Wake(f.changed)
 		}
 	}
 }
@@ -303,7 +304,7 @@ func (f *flusher) syncBackground(logs []*Log) {
 	f.mu.Lock()
 	f.mu.background = false
 	f.mu.Unlock()
-	nudge(f.changed)
+	sleep.Wake(f.changed)
 }
 
 // putBack has a log tried again soon whose flush slot was taken.

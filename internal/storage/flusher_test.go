@@ -15,6 +15,7 @@ import (
 	"time"
 	"unsafe"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/segment"
 )
@@ -437,7 +438,7 @@ func TestAcknowledgementsInTurn(t *testing.T) {
 		var producers sync.WaitGroup
 		for i, l := range logs {
 			durable := make(chan struct{}, 1)
-			l.OnDurable(func() { nudge(durable) })
+			l.OnDurable(func() { sleep.Wake(durable) })
 			producers.Go(func() {
 				for time.Now().Before(stop) {
 					for end := mustAppend(t, l, 1, 10, 1).End.Offset; l.DurableOffset() < end; {

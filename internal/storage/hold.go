@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"ottla/internal/base/sleep"
 )
 
 // A Cleanup is work that waits for the readers within the cluster.
@@ -156,7 +158,7 @@ const shortMargin = 4
 func (w *spaceWatch) noteShort(total uint64, aboveReserve int64, refused bool) {
 	short := refused || w.full.Load() || aboveReserve < shortMargin*int64(min(total/100, mostReserved))
 	if wasShort := w.space.short.Swap(short); short && !wasShort {
-		nudge(w.ranShort)
+		sleep.Wake(w.ranShort)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/vfs"
 )
 
@@ -46,7 +47,7 @@ func (j *janitor) removeAfter(delay time.Duration, paths ...string) {
 		j.remove(at)
 		return
 	}
-	nudge(j.wake)
+	sleep.Wake(j.wake)
 }
 
 // remove removes what is due at now, and returns how long to wait for the next. What it cannot
@@ -105,7 +106,7 @@ func (j *janitor) countDueLocked(at time.Time) int {
 // read.
 func (j *janitor) removeAll() {
 	j.remove(time.Unix(math.MaxInt32, 0))
-	nudge(j.wake)
+	sleep.Wake(j.wake)
 }
 
 func (j *janitor) run(ctx context.Context) {

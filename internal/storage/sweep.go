@@ -92,7 +92,7 @@ func (s *sweeper) add(logs []*Log, mark journal.Mark) {
 	}
 	s.mu.Unlock()
 	if first {
-		nudge(s.wake)
+		sleep.Wake(s.wake)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/segment"
 )
@@ -114,7 +115,7 @@ func (f *flusher) syncGroup(logs []*Log) {
 	overdue := time.AfterFunc(groupTimeout, func() {
 		defer close(overdueEnded)
 		f.freePlace()
-		nudge(f.changed)
+		sleep.Wake(f.changed)
 		syncAll()
 	})
 	if len(logs) > 1 {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/base/seqlock"
+	"ottla/internal/base/sleep"
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/segment"
 )
@@ -69,7 +70,7 @@ func (w *logWriteback) schedule() {
 	q.mu.logs = append(q.mu.logs, w)
 	q.queued.Add(1)
 	q.mu.Unlock()
-	nudge(q.wake)
+	sleep.Wake(q.wake)
 }
 
 // next takes the log out of the queue that has waited longest; nil if there is none.

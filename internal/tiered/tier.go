@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/ratelimit"
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/objstore"
@@ -267,12 +268,7 @@ func (t *Tier) end(p topicpartition.ByID) {
 }
 
 // hurry has the next pass begin soon.
-func (t *Tier) hurry() {
-	select {
-	case t.hurried <- struct{}{}:
-	default:
-	}
-}
+func (t *Tier) hurry() { sleep.Wake(t.hurried) }
 
 // wait returns when the next pass is due.
 func (t *Tier) wait(ctx context.Context) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/protocol"
 )
 
@@ -294,10 +295,7 @@ func (a *answers) flush() error {
 	a.mu.Lock()
 	a.mu.queue = slices.Delete(a.mu.queue, 0, len(a.sent))
 	a.mu.Unlock()
-	select {
-	case a.shorter <- struct{}{}:
-	default: // it has a token
-	}
+	sleep.Wake(a.shorter)
 	now := time.Now()
 	for i, s := range a.sent {
 		a.conn.server.answered(s, now)

@@ -15,3 +15,12 @@ func For(ctx context.Context, d time.Duration) error {
 		return ctx.Err()
 	}
 }
+
+// Wake wakes the goroutine that waits on c, now or when it next receives. c has a buffer of one, so
+// that several calls count as one. Wake never blocks.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/sleep"
 	"ottla/internal/controller/client"
 	"ottla/internal/coordinator"
 	"ottla/internal/coordinator/share"
@@ -189,10 +190,7 @@ func (k *Keeper) retryIf(err error) {
 	if err == nil {
 		return
 	}
-	select {
-	case k.retry <- struct{}{}:
-	default:
-	}
+	sleep.Wake(k.retry)
 }
 
 // mayHold reports whether a share-partition gets a hold. The brokers' own state waits for no

@@ -210,12 +210,7 @@ func (l *Lifecycle) State() State { return State(l.state.Load()) }
 func (l *Lifecycle) FollowsApache() bool { return l.State() == StateRunning && !l.wantsLoad.Load() }
 
 // Kick sends a heartbeat soon.
-func (l *Lifecycle) Kick() {
-	select {
-	case l.kicks <- struct{}{}:
-	default:
-	}
-}
+func (l *Lifecycle) Kick() { sleep.Wake(l.kicks) }
 
 // Run registers and heartbeats until ctx ends.
 func (l *Lifecycle) Run(ctx context.Context, registration *kmsg.BrokerRegistrationRequest) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/base/uuid"
 	"ottla/internal/controller/balancer"
@@ -105,10 +106,7 @@ func (r *Load) NoteAdded(delta *metadata.Delta) {
 	for topic := range delta.Topics() {
 		for p := range topic.Partitions() {
 			if adds(p.New) && !adds(p.Old) {
-				select {
-				case r.added <- struct{}{}:
-				default:
-				}
+				sleep.Wake(r.added)
 				return
 			}
 		}

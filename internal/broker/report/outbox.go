@@ -30,10 +30,7 @@ func (o *outbox[T]) add(items ...T) {
 	o.mu.Lock()
 	o.mu.waiting = append(o.mu.waiting, items...)
 	o.mu.Unlock()
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	sleep.Wake(o.wake)
 }
 
 // take empties the outbox.

@@ -160,12 +160,7 @@ func (p *partition[Op]) topicsDeleted(deleted []DeletedTopic) {
 }
 
 // wake has run take a turn.
-func (p *partition[Op]) wake() {
-	select {
-	case p.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (p *partition[Op]) wake() { sleep.Wake(p.wakeup) }
 
 // takeTurnLocked gives the turn to the caller and returns true. If another goroutine has it, run
 // takes the next one.

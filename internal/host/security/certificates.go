@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/auth/certs"
+	"ottla/internal/base/sleep"
 	"ottla/internal/config"
 	"ottla/internal/host/view"
 	"ottla/internal/observe/health"
@@ -122,10 +123,7 @@ func (s *Certificates) Configure() {
 		}
 		keeper.Want(c.TLS(name))
 	}
-	select {
-	case s.newSettings <- struct{}{}:
-	default: // they will be looked at in any case
-	}
+	sleep.Wake(s.newSettings)
 }
 
 // Health returns how long the certificates are still good for.

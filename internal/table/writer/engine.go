@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/sleep"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/table"
 )
@@ -56,10 +57,7 @@ func (e *engine) Assign(all []table.Assignment) {
 	}
 	e.mu.tables = tables
 	e.mu.Unlock()
-	select {
-	case e.assigned <- struct{}{}:
-	default:
-	}
+	sleep.Wake(e.assigned)
 }
 
 // tables returns a map that is never modified.

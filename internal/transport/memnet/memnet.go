@@ -21,6 +21,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"ottla/internal/base/sleep"
 )
 
 // bufferBytes is how much one direction of a connection holds before its
@@ -193,12 +195,7 @@ func (n *Network) travel(ctx context.Context, a, b string) error {
 	if d == 0 {
 		return ctx.Err()
 	}
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep.For(ctx, d)
 }
 
 func (n *Network) connectLocked(l *Listener, from string) *Conn {
