@@ -82,13 +82,20 @@ func answerToUser[T any](a *asked, page func(p *pages.Pages, ctx context.Context
 	})
 }
 
-// answerFor answers with what a page shows about the thing that the path names.
-func answerFor[T any](a *asked, page func(p *pages.Pages, ctx context.Context, name string) (T, error)) http.Handler {
+// whenReady answers if the cluster can be asked.
+func whenReady(a *asked, answer http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := a.unready(); err != nil {
 			refuse(w, http.StatusServiceUnavailable, err)
 			return
 		}
+		answer(w, r)
+	})
+}
+
+// answerFor answers with what a page shows about the thing that the path names.
+func answerFor[T any](a *asked, page func(p *pages.Pages, ctx context.Context, name string) (T, error)) http.Handler {
+	return whenReady(a, func(w http.ResponseWriter, r *http.Request) {
 		value, err := page(a.pagesFor(r), r.Context(), r.PathValue("name"))
 		if err != nil {
 			refuse(w, statusOfQuery(err), err)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,19 +16,11 @@ import (
 // with a [pages.BenchOrder], and DELETE stops it. guard.go decides who may do that.
 func handleBench(mux *http.ServeMux, a *asked, o Options) {
 	const path = " /api/v1/bench"
-	mux.Handle("GET"+path, onlyAt(o.Hosts, whenReady(a, func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET"+path, onlyAt(o.Hosts, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		form := r.URL.Query()
-		page, err := a.pagesFor(r).Bench(o.BenchDir, form.Get("run"), form.Get("before"))
-		if err != nil {
-			refuse(w, statusOfQuery(err), err)
-			return
-		}
-		body, err := json.Marshal(page)
-		if err != nil {
-			refuse(w, http.StatusInternalServerError, err)
-			return
-		}
-		send(w, r, "application/json", append(body, '\n'))
+		answer(a, func(p *pages.Pages, _ context.Context) (pages.Bench, error) {
+			return p.Bench(o.BenchDir, form.Get("run"), form.Get("before"))
+		}).ServeHTTP(w, r)
 	})))
 	mux.Handle("POST"+path, onlyWhoMayChange(o.ReadOnly, onlyFromHere(whenReady(a, func(w http.ResponseWriter, r *http.Request) {
 		var order pages.BenchOrder
@@ -59,15 +52,4 @@ func handleBench(mux *http.ServeMux, a *asked, o Options) {
 		}
 		sendNew(w, http.StatusOK, struct{}{})
 	}))))
-}
-
-// whenReady answers if the cluster can be asked.
-func whenReady(a *asked, answer http.HandlerFunc) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := a.unready(); err != nil {
-			refuse(w, http.StatusServiceUnavailable, err)
-			return
-		}
-		answer(w, r)
-	})
 }

@@ -58,11 +58,7 @@ func changeRoutes(a *asked, trail audit.Recorder) map[string]http.Handler {
 
 // change answers a request for a change. The path names what is changed, the body says how.
 func change[T any](a *asked, do changeFunc[T]) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := a.unready(); err != nil {
-			refuse(w, http.StatusServiceUnavailable, err)
-			return
-		}
+	return whenReady(a, func(w http.ResponseWriter, r *http.Request) {
 		var wanted T
 		if err := decode(http.MaxBytesReader(w, r.Body, maxChange), &wanted); err != nil {
 			refuse(w, http.StatusBadRequest, err)
