@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -97,9 +98,7 @@ func (g *GroupDetail) addDeadLetters(resp *protocol.DescribeQueuesResponse) {
 	if g.DeadLetters == nil {
 		g.DeadLetters = &DeadLetters{Topic: described.Topic, Count: -1, Countable: described.Countable}
 	}
-	if g.DeadLetters.Problem == "" {
-		g.DeadLetters.Problem = described.Problem
-	}
+	g.DeadLetters.Problem = cmp.Or(g.DeadLetters.Problem, described.Problem)
 	for _, p := range resp.Partitions {
 		g.DeadLetters.Waiting += p.Archiving
 	}

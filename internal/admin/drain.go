@@ -96,8 +96,7 @@ func PlanDrain(ctx context.Context, c *Cluster, id int32, includeOffline bool) (
 // does. The error includes plan.Skipped, because the broker is not empty then.
 func Drain(ctx context.Context, c *Cluster, plan DrainPlan, opts ReassignOptions) (ReassignResult, error) {
 	if plan.running {
-		all := "*"
-		if err := altered(c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: cordonedLogDirs, Value: &all}}, plan.Broker)); err != nil {
+		if err := altered(c.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: cordonedLogDirs, Value: new("*")}}, plan.Broker)); err != nil {
 			return ReassignResult{}, err
 		}
 	}

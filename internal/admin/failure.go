@@ -19,8 +19,7 @@ func Cause(err error) string {
 	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {
 		return "the server closed the connection immediately: the port may be a controller's, or require TLS or SASL"
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	return err.Error()
@@ -33,8 +32,7 @@ func timedOut(err error) bool {
 
 // WhereAndWhy is ErrorName, with the address of the broker if the network failed.
 func WhereAndWhy(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) && op.Addr != nil {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
 		return op.Addr.String() + ": " + Cause(err)
 	}
 	return ErrorName(err)
@@ -91,8 +89,7 @@ func (e *failure) Error() string {
 
 // ErrorName is Kafka's own name of an error if it is one of Kafka's.
 func ErrorName(err error) string {
-	var k *kerr.Error
-	if errors.As(err, &k) {
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		return k.Message
 	}
 	return Cause(err)

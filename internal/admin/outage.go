@@ -51,8 +51,7 @@ func IsUnavailable(err error) bool {
 	if errors.Is(err, context.Canceled) {
 		return false
 	}
-	var k *kerr.Error
-	if errors.As(err, &k) {
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		return slices.Contains(unavailable, k)
 	}
 	if errors.As(err, new(*handshake.ThrottledError)) {

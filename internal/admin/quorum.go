@@ -151,8 +151,7 @@ func timeOf(ms int64) *time.Time {
 	if ms < 0 {
 		return nil
 	}
-	t := time.UnixMilli(ms).UTC()
-	return &t
+	return new(time.UnixMilli(ms).UTC())
 }
 
 // Follower returns the directory with which a controller follows the log without a vote. If it has

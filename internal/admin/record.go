@@ -70,8 +70,7 @@ func TextOrBytes(b []byte) (*string, []byte) {
 	case b == nil:
 		return nil, nil
 	case utf8.Valid(b):
-		s := string(b)
-		return &s, nil
+		return new(string(b)), nil
 	}
 	return nil, b
 }

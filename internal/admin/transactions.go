@@ -153,8 +153,7 @@ func txnOf(d kadm.DescribedTransaction) Txn {
 	t := Txn{ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Coordinator: d.Coordinator,
 		TimeoutMs: int64(d.TimeoutMillis), Partitions: []TxnPartition{}}
 	if t.IsOpen() || strings.HasPrefix(d.State, "Prepare") {
-		began := time.UnixMilli(d.StartTimestamp)
-		t.Started = &began
+		t.Started = new(time.UnixMilli(d.StartTimestamp))
 	}
 	for _, topic := range d.Topics.Sorted() {
 		for _, p := range topic.Partitions {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"math/rand/v2"
@@ -479,10 +480,7 @@ func (c *sessionCache) victimLocked(s *session, now time.Time) *session {
 			}
 		}
 	}
-	if stale != nil {
-		return stale
-	}
-	return lesser
+	return cmp.Or(stale, lesser)
 }
 
 func (c *sessionCache) remove(who auth.Principal, id int32) {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,9 +85,7 @@ func (a *app) writeBundle(b *debugbundle.Bundle, to string) error {
 		_, err := a.out.Write(archive.Bytes())
 		return err
 	}
-	if to == "" {
-		to = name + ".tar.gz"
-	}
+	to = cmp.Or(to, name+".tar.gz")
 	if err := os.WriteFile(to, archive.Bytes(), 0o600); err != nil {
 		return err
 	}

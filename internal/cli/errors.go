@@ -98,8 +98,7 @@ func exitCode(err error) int {
 	if refused, ok := errors.AsType[*schemas.Error](err); ok && registryExitCodes[refused.Status] != 0 {
 		return registryExitCodes[refused.Status]
 	}
-	var k *kerr.Error
-	if errors.As(err, &k) {
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		if code, ok := exitCodes[k]; ok {
 			return code
 		}
@@ -109,8 +108,7 @@ func exitCode(err error) int {
 
 // flagError makes one line of an error of pflag, with the flag that was probably meant.
 func flagError(cmd *cobra.Command, err error) error {
-	var invalid *pflag.InvalidValueError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return invalidValue(invalid)
 	}
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {

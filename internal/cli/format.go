@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -18,10 +19,7 @@ func ids(list []int32) string { return orDash(humanize.JoinIDs(list, ",")) }
 func few(names []string) string { return humanize.Few(names, 5) }
 
 func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
+	return cmp.Or(s, "-")
 }
 
 func sizeOrDash(n int64) string {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -29,10 +30,7 @@ func (a *app) generateHelm() *cobra.Command {
 			var writing error
 			name := func(f ChartFile) string { return f.Name }
 			err := printList(a, files, name, func() { writing = helm.Write(a.out) })
-			if err == nil {
-				err = writing
-			}
-			return err
+			return cmp.Or(err, writing)
 		},
 	})
 }

@@ -148,9 +148,7 @@ func (p *produceFlags) choosesPartition() bool { return p.keep || p.partition >=
 
 // complete sets the topic, key, partition and headers that the flags give to every record.
 func (p *produceFlags) complete(r *kgo.Record) error {
-	if p.topic != "" {
-		r.Topic = p.topic
-	}
+	r.Topic = cmp.Or(p.topic, r.Topic)
 	if r.Topic == "" {
 		return usagef("produce: specify a topic, as in: ottla produce hello")
 	}

@@ -1,6 +1,7 @@
 package clientconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -34,9 +35,7 @@ type address struct {
 func (a *address) set(text, from string) { a.text, a.from = text, from }
 
 func (a *address) suspect(why string) {
-	if a.suspicion == "" {
-		a.suspicion = why
-	}
+	a.suspicion = cmp.Or(a.suspicion, why)
 }
 
 // Seeds returns the bootstrap servers, each as host:port.

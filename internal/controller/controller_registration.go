@@ -84,6 +84,5 @@ func newRegistration(nodeID int32, listeners []config.Endpoint) *kmsg.Controller
 // no listeners if none has an address that others can use. The caller owns the request, but not its
 // slices.
 func (c *Controller) Registration() *kmsg.ControllerRegistrationRequest {
-	req := *c.registration
-	return &req
+	return new(*c.registration)
 }

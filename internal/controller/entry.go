@@ -73,8 +73,7 @@ func (e *entry) split(version protocol.MetadataVersion) [][][]byte {
 		return [][][]byte{e.values}
 	}
 	values := e.values
-	name := "Large change"
-	begin, end := &records.BeginTransactionRecord{Name: &name}, &records.EndTransactionRecord{}
+	begin, end := &records.BeginTransactionRecord{Name: new("Large change")}, &records.EndTransactionRecord{}
 	if v, ok := records.MetadataRecordVersion(begin, int16(version)); ok {
 		values = slices.Concat([][]byte{records.AppendMetadata(nil, begin, v)}, e.values, [][]byte{records.AppendMetadata(nil, end, v)})
 		e.lead = 1
@@ -109,12 +108,10 @@ func (e *entry) committed(b quorum.Batch) bool {
 // registers reports whether an entry registers a broker whose epoch will be the record's own
 // offset.
 func (e *entry) registers() bool {
-	for _, m := range e.messages {
-		if r, ok := m.(*records.RegisterBrokerRecord); ok && r.BrokerEpoch == stampedEpoch {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.messages, func(m records.Message) bool {
+		r, ok := m.(*records.RegisterBrokerRecord)
+		return ok && r.BrokerEpoch == stampedEpoch
+	})
 }
 
 // refuse answers everything that waits for the entry with NOT_CONTROLLER.

@@ -201,16 +201,13 @@ func codeOf(err error) (code int16, message *string) {
 	if err == nil {
 		return 0, nil
 	}
-	var own *refusal
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*refusal](err); ok {
 		return own.code, &own.message
 	}
-	var alter *config.AlterError
-	if errors.As(err, &alter) {
+	if alter, ok := errors.AsType[*config.AlterError](err); ok {
 		return alter.Code, &alter.Message
 	}
-	text := err.Error()
-	return kerr.UnknownServerError.Code, &text
+	return kerr.UnknownServerError.Code, new(err.Error())
 }
 
 // without returns a new slice with the elements of all that are not in gone.

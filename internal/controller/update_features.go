@@ -30,8 +30,7 @@ func (t *turn) updateFeatures(req *kmsg.UpdateFeaturesRequest) answer {
 			err = refuse(kerr.InvalidRequest, "Feature %s is named twice", u.Feature)
 		}
 		if code, text := codeOf(err); code != 0 {
-			all := "The update failed for all features since the following feature had an error: " + *text
-			resp.ErrorCode, resp.ErrorMessage = code, &all
+			resp.ErrorCode, resp.ErrorMessage = code, new("The update failed for all features since the following feature had an error: "+*text)
 			return reply(resp)
 		}
 	}

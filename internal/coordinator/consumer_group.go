@@ -67,8 +67,7 @@ func (r *request) consumerGroupDescribe(req *kmsg.ConsumerGroupDescribeRequest, 
 				d = refusedDescription(name, kerr.InvalidGroupID.Code)
 			case !r.mayDescribeTopics(&d):
 				d = refusedDescription(name, kerr.TopicAuthorizationFailed.Code)
-				message := "The group has described topic(s) that the client is not authorized to describe."
-				d.ErrorMessage = &message
+				d.ErrorMessage = new("The group has described topic(s) that the client is not authorized to describe.")
 			case req.IncludeAuthorizedOperations && d.ErrorCode == 0:
 				d.AuthorizedOperations = r.operations(name)
 			}

@@ -69,12 +69,9 @@ func (r *request) shareGroupDescribe(req *kmsg.ShareGroupDescribeRequest, done f
 }
 
 func (r *request) hasHiddenTopic(m kmsg.ShareGroupDescribeResponseGroupMember) bool {
-	for _, t := range m.Assignment.TopicPartitions {
-		if !r.mayTopic(auth.Describe, t.Topic) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.Assignment.TopicPartitions, func(t kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition) bool {
+		return !r.mayTopic(auth.Describe, t.Topic)
+	})
 }
 
 // alterShareGroupOffsets passes on the topics that the client may read.

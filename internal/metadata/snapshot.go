@@ -44,8 +44,7 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 	}
 	for r, config := range img.Configs() {
 		for _, key := range slices.Sorted(maps.Keys(config)) {
-			value := config[key]
-			emit(&records.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key, Value: &value})
+			emit(&records.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key, Value: new(config[key])})
 		}
 	}
 	for q := range img.ClientQuotas() {

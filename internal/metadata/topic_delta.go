@@ -270,10 +270,7 @@ func (d *Delta) buildTopics() {
 }
 
 func (c *topicDelta) topic() *Topic {
-	base := c.old
-	if base == nil {
-		base = c.created
-	}
+	base := cmp.Or(c.old, c.created)
 	if len(c.partitions) == 0 {
 		return base
 	}
@@ -302,10 +299,7 @@ func (c TopicChange) ID() uuid.UUID { return c.either().ID }
 func (c TopicChange) Name() string { return c.either().Name }
 
 func (c TopicChange) either() *Topic {
-	if c.New != nil {
-		return c.New
-	}
-	return c.Old
+	return cmp.Or(c.New, c.Old)
 }
 
 // A PartitionChange is the change to one partition.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -56,10 +57,7 @@ func (l *metadataLog) close() error {
 		err = l.Close()
 		close(l.closed)
 	})
-	if hangs != nil {
-		return hangs
-	}
-	return err
+	return cmp.Or(hangs, err)
 }
 
 func (n *Node) metadataLogFailed(err error) {

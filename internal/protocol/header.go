@@ -80,8 +80,7 @@ func clientID(id []byte, last *string) *string {
 	if last != nil && *last == string(id) {
 		return last
 	}
-	s := string(id)
-	return &s
+	return new(string(id))
 }
 
 // AppendRequestHeader appends the header of req. A nil clientID is sent as null.

@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
@@ -40,12 +42,7 @@ type SickDir struct {
 
 // BlocksMetadata reports whether the broker cannot follow the metadata.
 func (s *Symptoms) BlocksMetadata() bool {
-	for _, d := range s.Dirs {
-		if d.BlocksMetadata {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Dirs, func(d SickDir) bool { return d.BlocksMetadata })
 }
 
 // A Demotion says that the controller has taken leaderships from a broker. The zero value is none.

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -141,12 +142,7 @@ func (t *Table) IsPaused() bool { return t.Pause.Cause != "" }
 // Accepts reports whether a user has answered the pause that had this cause and evidence with its
 // remedy.
 func (t *Table) Accepts(cause TableCause, evidence string) bool {
-	for _, p := range t.Accepted {
-		if p.Cause == cause && p.Evidence == evidence {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(t.Accepted, func(p TablePause) bool { return p.Cause == cause && p.Evidence == evidence })
 }
 
 // Limits of a [TablePause], in bytes.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -167,16 +168,8 @@ func (m *Meters) sweepLocked(now time.Time) {
 		return
 	}
 	m.mu.swept = now
-	for key, r := range m.mu.rates {
-		if now.Sub(r.last) > forgotten {
-			delete(m.mu.rates, key)
-		}
-	}
-	for key, b := range m.mu.buckets {
-		if now.Sub(b.at) > forgotten {
-			delete(m.mu.buckets, key)
-		}
-	}
+	maps.DeleteFunc(m.mu.rates, func(_ metered, r *rate) bool { return now.Sub(r.last) > forgotten })
+	maps.DeleteFunc(m.mu.buckets, func(_ metered, b *bucket) bool { return now.Sub(b.at) > forgotten })
 }
 
 // A bucket fills evenly, and pays for changes. It may owe some.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -137,7 +137,7 @@ func encodeOffsets(offsets map[topicpartition.ByName]int64) []byte {
 	for tp, o := range offsets {
 		entries = append(entries, fmt.Sprintf("%s %d %d", tp.Topic, tp.Partition, o))
 	}
-	sort.Strings(entries)
+	slices.Sort(entries)
 	return checkpoint(entries)
 }
 

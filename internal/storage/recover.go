@@ -177,8 +177,7 @@ func (r *recovery) run(o *LogOptions) error {
 // topicID reads the topic's id, or takes the one the caller knows where there is none to be read.
 func (r *recovery) topicID(known uuid.UUID) error {
 	id, trust, err := readGuardedTopicID(r.l.fs, r.l.path)
-	var c *CorruptError
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*CorruptError](err); ok {
 		r.l.logger.Warn("partition.metadata is corrupt", "reason", c.Reason)
 	} else if err != nil {
 		return err

@@ -105,8 +105,7 @@ func newManifest(s *Segment, broker int32, x *storage.Indexes) (encoded, indexes
 	}
 	m.Indexes = parts{Offsets: add(x.Offsets), Times: add(x.Times), Producers: add(x.Producers), Epochs: add(x.Epochs)}
 	if len(x.Aborted) > 0 {
-		aborted := add(x.Aborted)
-		m.Indexes.Aborted = &aborted
+		m.Indexes.Aborted = new(add(x.Aborted))
 	}
 	m.Segment = storedSegment{
 		BaseOffset: s.BaseOffset, LastOffset: s.LastOffset, MaxTimestamp: s.MaxTimestamp, Broker: broker, Changed: s.Changed, Arrived: s.Arrived,

@@ -1,6 +1,7 @@
 package loadtest
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -82,9 +83,7 @@ func (m *Meter) Fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.errors++
-	if m.err == nil {
-		m.err = err
-	}
+	m.err = cmp.Or(m.err, err)
 }
 
 // Err returns why the first record failed, or nil if none did.

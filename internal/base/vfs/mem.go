@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -401,10 +402,7 @@ func (m *Mem) Space(dir string) (total, free uint64, err error) {
 	if _, err := m.lookupLocked(split(dir)); err != nil {
 		return 0, 0, m.fail(OpSpace, dir, err)
 	}
-	total = m.capacity
-	if total == 0 {
-		total = unbounded
-	}
+	total = cmp.Or(m.capacity, unbounded)
 	return total, total - min(m.root.size(), total), nil
 }
 

@@ -145,8 +145,7 @@ func (g *classicGroup) completeJoin() {
 		g.becomeEmpty()
 		return
 	}
-	protocol := g.selectProtocol()
-	g.protocol = &protocol
+	g.protocol = new(g.selectProtocol())
 	g.findSubscribed()
 	g.becomes(stateCompletingRebalance, g.m.nowMs())
 	for _, mem := range g.order {

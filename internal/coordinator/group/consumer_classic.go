@@ -42,8 +42,7 @@ func (g *consumerGroup) join(op Op, req *kmsg.JoinGroupRequest) {
 	g.reconcile(id, g.m.ownedClassically(&s), changed)
 	now := g.members[id]
 	resp := joinAnswer{member: id}.response(req.Version)
-	kind := consumerProtocol
-	resp.Generation, resp.ProtocolType, resp.Protocol = now.epoch, &kind, &req.Protocols[0].Name
+	resp.Generation, resp.ProtocolType, resp.Protocol = now.epoch, new(consumerProtocol), &req.Protocols[0].Name
 	g.m.reply(resp)
 	g.stopTimer(joinTimer, id)
 	if g.downgrades() {

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -92,9 +93,5 @@ func (m *Machine) fence(txn *runner.Txn) *fence {
 
 // forgetFences forgets producers that have not been heard of for long.
 func (m *Machine) forgetFences() {
-	for id, f := range m.offsets.fences {
-		if !f.Open && m.now.Sub(f.heard) >= fenceMemory {
-			delete(m.offsets.fences, id)
-		}
-	}
+	maps.DeleteFunc(m.offsets.fences, func(_ int64, f *fence) bool { return !f.Open && m.now.Sub(f.heard) >= fenceMemory })
 }

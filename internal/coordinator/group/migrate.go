@@ -152,8 +152,7 @@ func (g *consumerGroup) downgrades() bool {
 func (g *consumerGroup) downgrade() {
 	next := g.m.newClassicGroup(g.id, g.m.nowMs())
 	next.state, next.generation = stateStable, g.epoch
-	kind := consumerProtocol
-	next.protocolType = &kind
+	next.protocolType = new(consumerProtocol)
 	for _, id := range g.sorted() {
 		mem := g.members[id]
 		old := &classicMember{id: id, instanceID: mem.instanceID, clientID: mem.clientID, clientHost: mem.clientHost,

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,10 +36,7 @@ func (m *Machine) commitAll(req *kmsg.OffsetCommitRequest, refusal int16, txn *r
 		rt.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, 0, len(t.Partitions))
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			code := codeOf(m.checkPartition(req, t, p.Partition))
-			if code == 0 {
-				code = refusal
-			}
+			code := cmp.Or(codeOf(m.checkPartition(req, t, p.Partition)), refusal)
 			if code == 0 && full && m.offsetGrowth(req.Group, m.offsets.committed[req.Group].topic(t.Topic), p, txn, may) > 0 {
 				code = kerr.PolicyViolation.Code
 			}

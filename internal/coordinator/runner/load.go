@@ -102,8 +102,7 @@ func (p *partition[Op]) replayBatch(batch []byte, h *record.Header) error {
 	}
 	return record.Iterate(batch, func(r record.Record) error {
 		k, v, err := p.runner.options.Decode(r.Key, r.Value)
-		var unknown *records.UnknownError
-		if errors.As(err, &unknown) && unknown.Message == nil {
+		if unknown, ok := errors.AsType[*records.UnknownError](err); ok && unknown.Message == nil {
 			return nil // a newer release keeps this kind of record here
 		}
 		if err != nil {

@@ -70,6 +70,5 @@ func (r Result) Err() error {
 }
 
 func refuse(code *kerr.Error, format string, args ...any) Result {
-	message := fmt.Sprintf(format, args...)
-	return Result{Code: code.Code, Message: &message}
+	return Result{Code: code.Code, Message: new(fmt.Sprintf(format, args...))}
 }

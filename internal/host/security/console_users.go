@@ -52,12 +52,9 @@ func consoleIsSecured(c *config.Config) bool {
 	if c.String("authorizer.class.name") != "" || c.String("ottla.console.oidc.issuer") != "" {
 		return true
 	}
-	for _, l := range c.Listeners() {
-		if l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Listeners(), func(l config.Endpoint) bool {
+		return l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required"
+	})
 }
 
 // ConsoleMayBeSecured reports whether the console must ask who is there as long as the dynamic

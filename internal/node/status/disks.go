@@ -56,8 +56,7 @@ func (r *Reporter) Space(dir uuid.UUID) (total, free int64) {
 // look checks the disk of d. If that fails, the last known free space stays.
 func (s *dirState) look(d *storage.Dir) {
 	s.history.add(time.Now(), d.Disk().Stats())
-	aside := d.SetAside()
-	s.setAside.Store(&aside)
+	s.setAside.Store(new(d.SetAside()))
 	if total, free, err := d.Space(); err == nil {
 		s.total.Store(int64(total))
 		s.free.Store(int64(free))

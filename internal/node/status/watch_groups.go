@@ -23,8 +23,7 @@ func (r *Reporter) WatchGroups(ctx context.Context) error {
 	delays := delaysSeen{}
 	for next := time.Second; sleep.For(ctx, next) == nil; { // soon after the start: a restart lets no group catch up
 		began := time.Now()
-		late := readers.Look(began, r.readings(ctx, delays))
-		r.late.Store(&late)
+		r.late.Store(new(readers.Look(began, r.readings(ctx, delays))))
 		next = max(lookInterval, time.Duration(float64(time.Since(began))/groupsShare))
 	}
 	return ctx.Err()

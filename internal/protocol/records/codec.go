@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -185,9 +186,7 @@ var (
 )
 
 func (r *reader) fail(err error) {
-	if r.err == nil {
-		r.err = err
-	}
+	r.err = cmp.Or(r.err, err)
 	r.b = nil
 }
 
@@ -249,8 +248,7 @@ func (r *reader) nullableString() *string {
 	if n < 0 || r.err != nil {
 		return nil
 	}
-	s := string(r.take(n))
-	return &s
+	return new(string(r.take(n)))
 }
 
 func (r *reader) bytes() []byte {

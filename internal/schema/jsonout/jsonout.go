@@ -3,6 +3,7 @@ package jsonout
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -60,9 +61,7 @@ func (p *Printer) Err() error { return p.err }
 
 // Fail records err, unless there is an error already.
 func (p *Printer) Fail(err error) {
-	if p.err == nil {
-		p.err = err
-	}
+	p.err = cmp.Or(p.err, err)
 }
 
 // Room reports whether another value can be printed at a depth. Call it before each value.

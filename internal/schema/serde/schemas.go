@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"sync"
@@ -214,11 +215,7 @@ func (r *Registry) remember(ref reference, s cached, err error) {
 		r.mu.silent = failure{err, now.Add(silence)}
 	}
 	if len(r.mu.failed) >= maxFailures {
-		for other, f := range r.mu.failed {
-			if now.After(f.until) {
-				delete(r.mu.failed, other)
-			}
-		}
+		maps.DeleteFunc(r.mu.failed, func(_ reference, f failure) bool { return now.After(f.until) })
 	}
 	if len(r.mu.failed) >= maxFailures {
 		r.mu.silent = failure{errUnknown, now.Add(silence)}

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -28,9 +29,7 @@ func readSource(source rows.Datum, isRead bool, e *event) {
 		e.origin, e.snapshot = fromSnapshot, snapshotMarkers[string(text("snapshot"))]
 	}
 	e.source = columnName(string(slices.Concat(text("db"), []byte("."), text("schema"), []byte("."), text("table"))))
-	if e.State.Source == "" {
-		e.State.Source = e.source
-	}
+	e.State.Source = cmp.Or(e.State.Source, e.source)
 	e.State.Merged = e.State.Merged || e.State.Source != e.source
 }
 
