@@ -59,7 +59,7 @@ func (g *AppendGroup) Release() {
 }
 
 // awaitWriteback is [storage.Log.AwaitWriteback].
-func (p *Partition) awaitWriteback() {
+func (p *partitionCore) awaitWriteback() {
 	if log := p.view.Load().log; log != nil {
 		log.AwaitWriteback()
 	}

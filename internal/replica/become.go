@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ottla/internal/base/invariant"
-	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -17,7 +16,8 @@ import (
 )
 
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {
-	p := &Partition{set: s, topic: topic, topicID: topicID, id: id, metrics: m, placed: &placedAsFound, following: make(chan struct{}, 1)}
+	p := &Partition{metrics: m, placed: &placedAsFound}
+	p.partitionCore = partitionCore{set: s, topic: topic, topicID: topicID, id: id, following: make(chan struct{}, 1)}
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -28,14 +28,6 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 		p.mu.CheckOnUnlock(newChecker(p).check)
 	}
 	return p
-}
-
-func (p *Partition) key() topicpartition.ByID {
-	return topicpartition.ByID{TopicID: p.topicID, Partition: p.id}
-}
-
-func (p *Partition) topicPartition() topicpartition.ByName {
-	return topicpartition.ByName{Topic: p.topic, Partition: p.id}
 }
 
 // follow makes target what the replica is to become. What needs no disk happens at once: a
@@ -133,7 +125,7 @@ func (p *Partition) showLocked() {
 }
 
 // registration returns what package state needs of a partition's metadata.
-func (p *Partition) registration(m *metadata.Partition) state.Registration {
+func (p *partitionCore) registration(m *metadata.Partition) state.Registration {
 	return state.Registration{
 		Replicas: m.Replicas, ISR: m.ISR, Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 		// The level need not be in force: an ELR outlasts the registration of an Apache node.
@@ -334,7 +326,7 @@ func (p *Partition) prepareLeader(log *storage.Log, target *metadata.Partition, 
 // batch whose leader epoch is unverified, since a corrupt epoch could hide that the log diverges. A
 // replica that may be elected keeps its log, as it has to have what was acknowledged.
 func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition) error {
-	v, end := p.repairView(log, target), log.End().Offset
+	v, end := p.repairView(log, target, p.HighWatermark()), log.End().Offset
 	to := repair.CopyAgainFrom(&v)
 	// A leader recovery may need the batch of a member.
 	if !v.Electable && !slices.Contains(target.LastKnownELR, p.set.nodeID) && !log.Integrity().Role.Begun {
@@ -432,7 +424,7 @@ func (p *Partition) configure(c *Config) {
 	if p.mu.log != nil {
 		p.mu.log.SetConfig(c.Log)
 	}
-	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+	if p.servesLocked() {
 		p.showLocked() // min.insync.replicas may be another
 		if p.mu.state.Role() == state.Leader && p.set.disks(c) > p.set.disks(was) {
 			p.wantLocked(p.mu.log.End().Offset, &w) // who waits already waits for the disks from now on

@@ -59,7 +59,7 @@ func (s *Set) handOver(ctx context.Context) {
 func (p *Partition) stopTaking() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.state == nil || p.mu.ready != nil || p.mu.gone != nil || !p.stopTakingLocked() {
+	if !p.servesLocked() || !p.stopTakingLocked() {
 		return false
 	}
 	p.showLocked()

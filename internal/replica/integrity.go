@@ -98,11 +98,11 @@ func (g *following) requestVerification(ctx context.Context, offset int64, bytes
 	return errors.Join(cause, g.p.set.repairs.RequestVerification(ctx, g.source.leader, g.p.key(), offset, int32(bytes)))
 }
 
-// repairView describes the replica for its repair, as of target.
-func (p *Partition) repairView(log *storage.Log, target *metadata.Partition) repair.View {
+// repairView describes the replica for its repair, as of target. hw is its high watermark.
+func (p *partitionCore) repairView(log *storage.Log, target *metadata.Partition, hw int64) repair.View {
 	self := p.set.nodeID
 	v := repair.View{
-		Log: log, TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, HighWatermark: p.HighWatermark(),
+		Log: log, TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, HighWatermark: hw,
 		Leads: target.Leader == self, Electable: slices.Contains(target.ISR, self) || slices.Contains(target.ELR, self),
 		CanWithdraw: p.set.Image().Supports(protocol.OttlaVersion1),
 	}
@@ -131,7 +131,7 @@ func (r repairable) View() (v repair.View, ok bool) {
 	if p.mu.gone != nil || p.mu.ready != nil || p.mu.target.Leader < 0 {
 		return v, false
 	}
-	if v = p.repairView(p.mu.log, p.mu.target); !v.Leads {
+	if v = p.repairView(p.mu.log, p.mu.target, p.HighWatermark()); !v.Leads {
 		return v, true
 	}
 	for _, f := range p.mu.state.Followers() {

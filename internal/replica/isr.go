@@ -70,7 +70,7 @@ func (c ISRChange) Refused() {
 func (p *Partition) shrink() {
 	p.mu.Lock()
 	var proposal *state.Proposal
-	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+	if p.servesLocked() {
 		env := p.env()
 		proposal = p.mu.state.Shrink(&env)
 	}
@@ -85,7 +85,7 @@ func (p *Partition) recheck() {
 	var w wakes
 	var change *state.Proposal
 	p.mu.Lock()
-	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+	if p.servesLocked() {
 		env := p.env()
 		if p.mu.state.Recheck(&env) {
 			p.movedLocked(&w)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -39,13 +38,6 @@ func (k laneKind) next(behind, bulk bool) laneKind {
 type reroute struct {
 	following *following
 	to        laneKind
-}
-
-// isListedInSync reports whether the metadata has the replica in the ISR.
-func (p *Partition) isListedInSync() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.target != nil && slices.Contains(p.mu.target.ISR, p.set.nodeID)
 }
 
 const (

@@ -105,11 +105,6 @@ func (p *Partition) mustSyncToReport(log *storage.Log, target *metadata.Partitio
 	return log.DurableOffset() < min(log.End().Offset, log.DoubtedFrom())
 }
 
-// isMember reports whether target has the replica in the ISR, the ELR or the last known ELR.
-func (p *Partition) isMember(target *metadata.Partition) bool {
-	return slices.Contains(slices.Concat(target.ISR, target.ELR, target.LastKnownELR), p.set.nodeID)
-}
-
 // logEnd describes a log that takes no appends in target's leader epoch. A nil log has vanished.
 func (p *Partition) logEnd(log *storage.Log, target *metadata.Partition) protocol.LogEnd {
 	end := protocol.LogEnd{

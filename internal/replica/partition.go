@@ -1,27 +1,3 @@
-// Package replica has this broker's replicas. It appends records as a leader, limits what
-// consumers read, moves the high watermark, and wakes requests that wait for it. The broker's
-// handlers call it, and it uses [storage.Log]. Package state has the decisions; this package adds
-// locks, waiters and disks.
-//
-// Read [Partition.Append], [Partition.Read], then [Set.Apply].
-//
-// invariants.go has the rules for offsets, roles and truncations. These things always hold too:
-//
-//   - Appends to and reads from one partition share no lock with another partition.
-//   - A leader appends nothing after the metadata has replaced it. Its epoch is checked once more
-//     while the log's append slot is held.
-//   - Functions that wake requests are called without Partition.mu. They must not block, since the
-//     caller may hold Partition.following or the log's flush lock.
-//   - The goroutine that applies metadata never waits for a disk.
-//
-// A partition's locks are taken in this order:
-//
-//  1. Partition.following, to append as a follower, truncate, change the role or finish a move. It
-//     is held across file calls, but not across requests to other brokers. A leader's append does
-//     not take it.
-//  2. The locks of the log that span file calls, see package storage.
-//  3. Partition.mu, which guards memory only. Under it, only methods of the log that do no I/O are
-//     called.
 package replica
 
 import (
@@ -31,12 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/base/invariant"
 	"ottla/internal/base/seqlock"
 	"ottla/internal/base/uuid"
-	"ottla/internal/metadata"
 	"ottla/internal/record"
-	"ottla/internal/replica/ages"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 	"ottla/internal/storage/integrity"
@@ -44,10 +17,8 @@ import (
 
 // A Partition is this broker's replica of one partition. Many goroutines may use it.
 type Partition struct {
-	set     *Set
-	topic   string
-	topicID uuid.UUID
-	id      int32
+	partitionCore
+
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
 	// ISR. Only the goroutine that applies the metadata uses it.
 	beganTracking bool
@@ -56,12 +27,9 @@ type Partition struct {
 	// received and sent count bytes of batches that clients wrote and read here.
 	received, sent atomic.Int64
 
-	dir      atomic.Pointer[directory]            // its log directory
 	eligible func(broker int32, epoch int64) bool // mayJoinLocked
 	timed    func()                               // tells the evictor that an append is being timed
 
-	config  atomic.Pointer[Config]
-	view    atomic.Pointer[view]
 	bounds  seqlock.Value[bounds]
 	readers readers
 	awaited awaitedRepairs
@@ -72,62 +40,14 @@ type Partition struct {
 	probing atomic.Bool
 	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
 	cutIsTiered atomic.Bool
-	// following is a slot that is held to append as a follower, to truncate the log, or to change
-	// the role, also during file calls.
-	following chan struct{}
 	// followed is the sink of its fetcher; nil if it has none. It changes under fetchers.mu.
 	followed atomic.Pointer[following]
 	copy     copyState
-
-	mu struct {
-		invariant.Mutex
-		state  *state.Partition    // nil until the log is open
-		log    *storage.Log        // nil until it is open
-		target *metadata.Partition // the partition's state in the metadata, which state follows
-		queued bool                // the directory's worker has a task that applies target
-		since  int32               // leader epoch in which the present, unbroken leadership began
-		move   *move               // to another log directory; nil if there is none
-		gone   error               // why the replica no longer serves; nil while it does
-		ready  chan struct{}       // closed when state has caught up with target; nil if it has
-		// lineage is that of this leadership, until the metadata has it; nil if it needs none.
-		lineage *metadata.Lineage
-		// leaving is closed when this leadership ends; nil unless the partition is being handed
-		// over, see HandOver.
-		leaving chan struct{}
-		// ends has the positions of the last appends, because the high watermark will be at one of
-		// them. It is nil as long as the high watermark keeps up.
-		ends    *[keptEnds]storage.Position
-		next    int       // index of the oldest in ends
-		ages    ages.Ring // times of appends, as durations since Set.started
-		waiters waiterList
-		subs    subscriptionList
-		// observed says that the evictor will look at the partition.
-		observed bool
-	}
 }
 
 // keptEnds is the number of log ends whose position a partition remembers. If the high watermark
 // lags further behind, each read has to look it up in the index.
 const keptEnds = 32
-
-// A view is what appends and reads need to know about the partition's role. It is immutable.
-type view struct {
-	log            *storage.Log
-	err            error // why the replica does not serve
-	role           state.Role
-	leader         int32 // -1 for none
-	leaderEpoch    int32
-	partitionEpoch int32
-	since          int32 // as in Partition.mu
-	epochStart     int64 // log end offset when this leadership began
-	isr, replicas  int
-	underMinISR    bool
-	minISR         int
-	leaving        bool               // the leader is being replaced, and takes no records from clients any more
-	mirrored       *metadata.Mirrored // nil if the partition was never mirrored
-	check          func() error       // returns an error if this leadership has ended
-	checkClient    func() error       // likewise, or if it takes no records from clients any more
-}
 
 // bounds has the offsets up to which consumers may read, and up to which producers with acks=all
 // have their answers. It changes under Partition.mu.
@@ -151,12 +71,6 @@ func (p *Partition) ID() int32 { return p.id }
 
 // Config returns the topic's settings. The caller must not change them.
 func (p *Partition) Config() *Config { return p.config.Load() }
-
-// IsLeader reports whether the local replica leads the partition and is ready to serve.
-func (p *Partition) IsLeader() bool {
-	v := p.view.Load()
-	return v.err == nil && v.role == state.Leader
-}
 
 // WasMirrored reports whether the partition is or was copied by a mirror.
 func (p *Partition) WasMirrored() bool { return p.view.Load().mirrored != nil }
@@ -187,28 +101,12 @@ func (p *Partition) LastStableOffset() int64 {
 // was opened.
 func (p *Partition) Traffic() (received, sent int64) { return p.received.Load(), p.sent.Load() }
 
-// LogEndOffset returns the offset that the next record will get; 0 before the log is open.
-func (p *Partition) LogEndOffset() int64 {
-	if log := p.view.Load().log; log != nil {
-		return log.End().Offset
-	}
-	return 0
-}
-
 // LogStartOffset returns the first offset that can be read; 0 before the log is open.
 func (p *Partition) LogStartOffset() int64 {
 	if log := p.view.Load().log; log != nil {
 		return log.ReadableStart()
 	}
 	return 0
-}
-
-// notLeader returns the error for a request that needs a leader.
-func (v *view) notLeader() error {
-	if v.err != nil {
-		return v.err
-	}
-	return &NotLeaderError{Leader: v.leader, LeaderEpoch: v.leaderEpoch}
 }
 
 // serve returns the view if the replica may answer a request. epoch is the leader epoch in the
@@ -375,7 +273,7 @@ func (p *Partition) synced() {
 	tell := false
 	p.mu.Lock()
 	switch {
-	case p.mu.state == nil || p.mu.ready != nil || p.mu.gone != nil:
+	case !p.servesLocked():
 	case p.mu.state.Role() != state.Leader:
 		tell = p.mu.state.Synced(p.mu.log.DurableOffset(), nil)
 	default:

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,17 +50,6 @@ func (p *Partition) readLeased(v *view, o *ReadOptions, follower int32) (ReadRes
 		Electable: o.Offset < marks.Purged && p.electable(follower),
 	}
 	return r, nil
-}
-
-// electable reports whether a replica is in the ISR or the ELR, or proposed for the ISR, as far as
-// this broker knows.
-func (p *Partition) electable(broker int32) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if proposed := p.mu.state.Proposed(); proposed != nil && slices.Contains(proposed.ISR, broker) {
-		return true
-	}
-	return slices.Contains(p.mu.state.Registration().ISR, broker) || slices.Contains(p.mu.target.ELR, broker)
 }
 
 // continuation describes a follower's log that is to be continued at offset, for a leader whose log

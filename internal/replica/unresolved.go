@@ -51,7 +51,7 @@ func (p *Partition) HasUnresolvedTxns() (unresolved bool) {
 func (p *Partition) publishStable() {
 	var w wakes
 	p.mu.Lock()
-	if p.mu.state != nil && p.mu.ready == nil && p.mu.gone == nil {
+	if p.servesLocked() {
 		p.publishBoundsLocked(&w)
 	}
 	p.mu.Unlock()

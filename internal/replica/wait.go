@@ -4,8 +4,6 @@ import (
 	"context"
 	"math"
 	"sync/atomic"
-
-	"ottla/internal/replica/state"
 )
 
 // A Waiter waits until the durable offset has passed an append. Its owner embeds it, so that
@@ -68,16 +66,6 @@ func (p *Partition) LedSince(epoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.ledSinceLocked(epoch)
-}
-
-func (p *Partition) ledSinceLocked(epoch int32) error {
-	switch {
-	case p.mu.gone != nil:
-		return p.mu.gone
-	case p.mu.state == nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since || p.mu.target.Leader != p.set.nodeID:
-		return p.view.Load().notLeader()
-	}
-	return nil
 }
 
 // wantLocked has all replicas sync their logs up to offset, if they were not asked to when the
