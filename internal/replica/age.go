@@ -32,7 +32,7 @@ func (p *Partition) Age(offset int64, anyReplica bool) (Age, error) {
 		return Age{Known: true}, nil
 	}
 	p.mu.Lock()
-	age, known := p.mu.ages.Age(offset, time.Since(p.set.started))
+	age, known := p.watermarks.ages.Age(offset, time.Since(p.set.started))
 	p.mu.Unlock()
 	if known {
 		return Age{Duration: age, Known: true}, nil

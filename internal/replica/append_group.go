@@ -47,7 +47,7 @@ func (g *AppendGroup) Release() {
 	g.syncs.Start()
 	for _, p := range g.appended {
 		p.mu.Lock()
-		p.mu.subs.fire(&g.wakes, LogEnd)
+		p.watermarks.subs.fire(&g.wakes, LogEnd)
 		p.mu.Unlock()
 	}
 	g.wakes.run()

@@ -18,6 +18,9 @@ import (
 func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *directory, c *Config, m *topicMetrics) *Partition {
 	p := &Partition{metrics: m, placed: &placedAsFound}
 	p.partitionCore = partitionCore{set: s, topic: topic, topicID: topicID, id: id, following: make(chan struct{}, 1)}
+	core := &p.partitionCore
+	p.watermarks = watermarks{partitionCore: core, readers: &p.readers}
+	p.readers = readers{partitionCore: core, watermarks: &p.watermarks}
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -83,15 +86,15 @@ func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 		p.stopTakingLocked()
 	}
 	p.showLocked()
-	p.publishBoundsLocked(w)
+	p.watermarks.publishBoundsLocked(w)
 }
 
 // resignLocked ends the local leadership, and the waits for it.
 func (p *Partition) resignLocked(err error, w *wakes) {
 	p.mu.since = p.mu.state.Registration().LeaderEpoch + 1
 	p.handedOverLocked()
-	p.mu.waiters.fail(err, w)
-	p.mu.subs.fire(w, everything)
+	p.watermarks.waiters.fail(err, w)
+	p.watermarks.subs.fire(w, everything)
 }
 
 // hideLocked stops serving, for err, until showLocked.
@@ -240,10 +243,10 @@ func (p *Partition) open() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.useLocked(log)
-	p.mu.ages.Begin(log.End().Offset, time.Since(p.set.started))
+	p.watermarks.ages.Begin(log.End().Offset, time.Since(p.set.started))
 	p.mu.state = state.New(p.set.nodeID, hw, log.End().Offset)
-	start := p.positionLocked(p.mu.state.HighWatermark())
-	p.bounds.Store(bounds{hw: start, lso: start})
+	start := p.watermarks.positionLocked(p.mu.state.HighWatermark())
+	p.watermarks.bounds.Store(bounds{hw: start, lso: start})
 	p.opened.Store(true)
 	return nil
 }
@@ -340,7 +343,7 @@ func (p *Partition) prepareFollower(log *storage.Log, target *metadata.Partition
 	if restart { // the producer state of that offset may be lost too; remote storage has it, if it matters
 		to = log.StartOffset()
 	}
-	return p.truncateLog(log, truncation{reason: copyAgain, offset: to, restart: restart})
+	return p.watermarks.truncateLog(log, truncation{reason: copyAgain, offset: to, restart: restart})
 }
 
 // settled steps the state to target and reports whether that is still what the metadata says.
@@ -356,7 +359,7 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 		return true
 	}
 	p.stepLocked(p.mu.target, &w)
-	p.mu.subs.fire(&w, everything)
+	p.watermarks.subs.fire(&w, everything)
 	close(p.mu.ready)
 	p.mu.ready = nil
 	log, now := p.mu.log, p.mu.target
@@ -399,8 +402,8 @@ func (p *Partition) retire(err error) *storage.Log {
 		last := p.view.Load()
 		p.view.Store(&view{err: err, leader: last.leader, leaderEpoch: last.leaderEpoch, partitionEpoch: last.partitionEpoch})
 		p.handedOverLocked()
-		p.mu.waiters.fail(err, &w)
-		p.mu.subs.fire(&w, everything)
+		p.watermarks.waiters.fail(err, &w)
+		p.watermarks.subs.fire(&w, everything)
 		if p.mu.ready != nil {
 			close(p.mu.ready)
 			p.mu.ready = nil
@@ -427,7 +430,7 @@ func (p *Partition) configure(c *Config) {
 	if p.servesLocked() {
 		p.showLocked() // min.insync.replicas may be another
 		if p.mu.state.Role() == state.Leader && p.set.disks(c) > p.set.disks(was) {
-			p.wantLocked(p.mu.log.End().Offset, &w) // who waits already waits for the disks from now on
+			p.watermarks.wantLocked(p.mu.log.End().Offset, &w) // who waits already waits for the disks from now on
 		}
 	}
 	p.mu.Unlock()

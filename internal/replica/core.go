@@ -8,7 +8,6 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/replica/ages"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -49,13 +48,6 @@ type partitionCore struct {
 		// leaving is closed when this leadership ends; nil unless the partition is being handed
 		// over, see HandOver.
 		leaving chan struct{}
-		// ends has the positions of the last appends, because the high watermark will be at one of
-		// them. It is nil as long as the high watermark keeps up.
-		ends    *[keptEnds]storage.Position
-		next    int       // index of the oldest in ends
-		ages    ages.Ring // times of appends, as durations since Set.started
-		waiters waiterList
-		subs    subscriptionList
 		// observed says that the evictor will look at the partition.
 		observed bool
 	}

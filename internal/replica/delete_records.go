@@ -83,8 +83,8 @@ func (p *Partition) raiseStart(ctx context.Context, v *view, offset int64) (err 
 	if err != nil {
 		return err
 	}
-	p.publishStable()
-	p.logStartMoved()
+	p.watermarks.publishStable()
+	p.watermarks.logStartMoved()
 	return nil
 }
 
@@ -105,15 +105,6 @@ func (p *Partition) SaveLogStart() error {
 		return err
 	}
 	return v.log.SaveStart()
-}
-
-// logStartMoved wakes the fetch sessions, because their answers have the log start offset.
-func (p *Partition) logStartMoved() {
-	var w wakes
-	p.mu.Lock()
-	p.mu.subs.fire(&w, everything)
-	p.mu.Unlock()
-	w.run()
 }
 
 // LowWatermark returns the smallest log start offset of all live replicas; -1 if one of them has

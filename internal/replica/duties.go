@@ -52,13 +52,13 @@ var errNotLeadingYet = errors.New("the leader cannot open its log or begin its e
 // commitDue returns the commit that a client of a leader waits for. Below min.insync.replicas the
 // leader owes none: it refuses such clients.
 func (p *Partition) commitDue(v *view) (w duty.Work, ok bool) {
-	if v.underMinISR || p.bounds.Load().durable >= v.log.End().Offset {
+	if v.underMinISR || p.watermarks.bounds.Load().durable >= v.log.End().Offset {
 		return w, false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.mu.state
-	if m.Role() != state.Leader || p.mu.waiters.first == nil && !m.IsAwaited() {
+	if m.Role() != state.Leader || p.watermarks.waiters.first == nil && !m.IsAwaited() {
 		return w, false
 	}
 	w = duty.Work{Duty: duty.Commit, Progress: m.DurableOffset(), Awaited: true, Err: errAwaitsController}

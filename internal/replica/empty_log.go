@@ -49,7 +49,7 @@ func (p *Partition) resetEmptyLog(epoch int32, leaderStart int64) error {
 		return err
 	}
 	if 0 <= leaderStart && leaderStart < log.StartOffset() {
-		if err := p.truncateLog(log, truncation{reason: startMoved, offset: leaderStart, restart: true}); err != nil {
+		if err := p.watermarks.truncateLog(log, truncation{reason: startMoved, offset: leaderStart, restart: true}); err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,7 @@ func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, ba
 		_, err := log.AppendAsFollowerIn(group, batches)
 		if within, ok := errors.AsType[*storage.UnexpectedOffsetError](err); ok && within.Got < within.Want && log.StartOffset() == log.End().Offset {
 			// The leader's log begins within a batch, after DeleteRecords, and this one is empty.
-			if err = p.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
+			if err = p.watermarks.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
 				_, err = log.AppendAsFollowerIn(group, batches)
 			}
 		}
@@ -93,14 +93,14 @@ func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, ba
 	var w wakes
 	p.mu.Lock()
 	end := log.End()
-	p.rememberLocked(end)
+	p.watermarks.rememberLocked(end)
 	if now := group.Now().Sub(p.set.started); end.Offset >= leaderHW {
-		p.mu.ages.Append(end.Offset, now) // as the leader has just done
+		p.watermarks.ages.Append(end.Offset, now) // as the leader has just done
 	} else {
-		p.mu.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
+		p.watermarks.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
 	}
 	if p.mu.state.Followed(end.Offset, leaderHW) {
-		p.publishBoundsLocked(&w)
+		p.watermarks.publishBoundsLocked(&w)
 	}
 	p.mu.Unlock()
 	w.run()
@@ -144,7 +144,7 @@ func (p *Partition) realign(epoch int32, told fetcher.Position, start, end int64
 	to, restart := state.Realigned(was, start, end)
 	p.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", p.topic, "partition", p.id,
 		"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
-	if err := p.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
+	if err := p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
 		return err
 	}
 	if to == was {
@@ -170,5 +170,5 @@ func (p *Partition) truncate(epoch int32, told fetcher.Position, leader EpochEnd
 	if cause := c.Rebuild(); cause != "" {
 		return p.rebuild(log, leaderStart, cause)
 	}
-	return p.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
+	return p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
 }

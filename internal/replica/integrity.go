@@ -208,5 +208,5 @@ func (r repairable) EndLostTail(leaderEpoch int32) error {
 // IntegrityChanged implements [repair.Replica].
 func (r repairable) IntegrityChanged() {
 	r.p.awaited.forgetRepaired(r.p.Integrity())
-	r.p.publishStable()
+	r.p.watermarks.publishStable()
 }

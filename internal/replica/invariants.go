@@ -19,17 +19,17 @@ import (
 
 // checkTruncation checks a truncation that is about to happen. A member of a leader recovery keeps
 // its committed records, unless the recovery can tell that they are gone or no longer count.
-func (p *Partition) checkTruncation(log *storage.Log, t truncation) {
-	p.mu.Lock()
-	member := p.isMember(p.mu.target)
-	p.mu.Unlock()
-	from, to := max(t.offset, log.StartOffset()), min(p.HighWatermark(), log.End().Offset)
+func (m *watermarks) checkTruncation(log *storage.Log, t truncation) {
+	m.mu.Lock()
+	member := m.isMember(m.mu.target)
+	m.mu.Unlock()
+	from, to := max(t.offset, log.StartOffset()), min(m.high(), log.End().Offset)
 	switch {
-	case len(p.following) == 0:
-		invariant.Violated("replica %s: a truncation holds Partition.following (%s)", p.topicPartition(), t.reason)
+	case len(m.following) == 0:
+		invariant.Violated("replica %s: a truncation holds Partition.following (%s)", m.topicPartition(), t.reason)
 	case member && from < to && !log.Integrity().IsIncomplete() && !t.mayRemoveCommitted():
 		invariant.Violated("replica %s: a member of the ISR or ELR keeps its committed records: it removes the offsets from %d to %d, because %s",
-			p.topicPartition(), from, to, t.reason)
+			m.topicPartition(), from, to, t.reason)
 	}
 }
 
@@ -150,7 +150,7 @@ func (c *checker) checkLifetime() string {
 		return "a replica has a state once its log is open"
 	case serves != (m.gone == nil && m.ready == nil) || serves && m.state == nil:
 		return "a replica serves if it has caught up with the metadata, and is not gone"
-	case m.gone != nil && (m.ready != nil || m.leaving != nil || m.waiters.first != nil || m.move != nil):
+	case m.gone != nil && (m.ready != nil || m.leaving != nil || c.p.watermarks.waiters.first != nil || m.move != nil):
 		return "nothing waits for a replica that is gone"
 	}
 	return ""
@@ -195,7 +195,7 @@ func (c *checker) checkView(now *snapshot) string {
 
 // checkOffsets checks the order of the offsets, and that they are published.
 func (c *checker) checkOffsets(now *snapshot) string {
-	b := c.p.bounds.Load()
+	b := c.p.watermarks.bounds.Load()
 	switch {
 	case b.hw.Offset != now.hw || b.durable != now.durable:
 		return "requests see the current high watermark and durable offset"
@@ -247,16 +247,16 @@ const checkedWaiters = 16
 
 // checkWaiters checks that no request waits for an event that is over, or cannot come.
 func (c *checker) checkWaiters(now *snapshot) string {
-	m := &c.p.mu
-	if m.waiters.first != nil && (now.role != state.Leader || m.target.Leader != c.p.set.nodeID) {
+	waiters := &c.p.watermarks.waiters
+	if waiters.first != nil && (now.role != state.Leader || c.p.mu.target.Leader != c.p.set.nodeID) {
 		return "waits end with the leadership"
 	}
 	var previous *Waiter
-	for w, n := m.waiters.first, 0; w != nil && n < checkedWaiters; w, n = w.next, n+1 {
+	for w, n := waiters.first, 0; w != nil && n < checkedWaiters; w, n = w.next, n+1 {
 		switch {
 		case w.offset <= now.durable:
 			return "a wait ends when the durable offset reaches it"
-		case !w.queued || w.prev != previous || previous != nil && previous.offset > w.offset || w.next == nil && w != m.waiters.last:
+		case !w.queued || w.prev != previous || previous != nil && previous.offset > w.offset || w.next == nil && w != waiters.last:
 			return "waiters are linked in the order of their offsets"
 		}
 		previous = w

@@ -38,7 +38,7 @@ func leadThreeRecords(t *testing.T) (*fixture, *Partition) {
 }
 
 func TestInvariantsAreChecked(t *testing.T) {
-	publish := func(p *Partition) { p.publishBoundsLocked(new(wakes)) }
+	publish := func(p *Partition) { p.watermarks.publishBoundsLocked(new(wakes)) }
 	for rule, change := range map[string]func(*Partition){
 		"serves if it has caught up":          func(p *Partition) { p.hideLocked(p.mu.target, ErrOpening) },
 		"see the current log and leadership":  func(p *Partition) { p.mu.since++ },
@@ -46,7 +46,7 @@ func TestInvariantsAreChecked(t *testing.T) {
 		"only a truncation moves":             func(p *Partition) { p.mu.state.Truncated(1); publish(p) },
 		"is at most the log end offset":       func(p *Partition) { p.mu.state.StartedAt(4); publish(p) },
 		"has the committed records":           func(p *Partition) { p.mu.state.StartedAt(3); publish(p) },
-		"a wait ends when the durable offset": func(p *Partition) { p.mu.waiters.add(&Waiter{offset: 2, wake: func() {}}) },
+		"a wait ends when the durable offset": func(p *Partition) { p.watermarks.waiters.add(&Waiter{offset: 2, wake: func() {}}) },
 	} {
 		t.Run(rule, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -88,7 +88,7 @@ func TestTruncationKeepsCommittedRecords(t *testing.T) {
 				synctest.Wait()
 				p.following <- struct{}{}
 				defer func() { <-p.following }()
-				got := violationOf(func() { f.ok(p.truncateLog(p.view.Load().log, c.truncation)) })
+				got := violationOf(func() { f.ok(p.watermarks.truncateLog(p.view.Load().log, c.truncation)) })
 				if strings.Contains(got, "keeps its committed records") != c.violates || p.Integrity().Incomplete != c.marks {
 					t.Errorf("the violation is %q; the log is incomplete: %t", got, p.Integrity().Incomplete)
 				}

@@ -36,7 +36,7 @@ func (c ISRChange) Committed(answer *metadata.Partition) {
 		p.countISRLocked(was)
 		p.showLocked()
 		if moved {
-			p.movedLocked(&w)
+			p.watermarks.movedLocked(&w)
 		}
 	}
 	p.mu.Unlock()
@@ -88,7 +88,7 @@ func (p *Partition) recheck() {
 	if p.servesLocked() {
 		env := p.env()
 		if p.mu.state.Recheck(&env) {
-			p.movedLocked(&w)
+			p.watermarks.movedLocked(&w)
 		}
 		// Once one of them has made a proposal, the others make none.
 		change = cmp.Or(p.mu.state.Expand(&env), p.mu.state.Evict(&env), p.mu.state.Release(&env))

@@ -70,9 +70,9 @@ func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition
 	case tiered:
 		return nil // MirrorLeader.Truncated reports it
 	case compacted && m.Cut > 0:
-		return p.truncateLog(log, truncation{reason: compactedBeyondCut, offset: 0, restart: true, target: target})
+		return p.watermarks.truncateLog(log, truncation{reason: compactedBeyondCut, offset: 0, restart: true, target: target})
 	}
-	return p.truncateLog(log, truncation{reason: mirrorEnds, offset: m.Cut, restart: compacted, target: target})
+	return p.watermarks.truncateLog(log, truncation{reason: mirrorEnds, offset: m.Cut, restart: compacted, target: target})
 }
 
 // truncateAfterStop removes what a replaced leader has copied beyond the offset at which the mirror
@@ -83,7 +83,7 @@ func (p *Partition) truncateAfterStop(log *storage.Log, target *metadata.Partiti
 	if log.End().Offset <= max(stop, log.LocalStart()) || log.StartOffset() < stop && stop < log.LocalStart() {
 		return nil
 	}
-	return p.truncateLog(log, truncation{reason: mirrorEnds, offset: stop, target: target})
+	return p.watermarks.truncateLog(log, truncation{reason: mirrorEnds, offset: stop, target: target})
 }
 
 // checkStartCommitted returns ErrOffsetNotAvailable for a consumer of a mirrored log whose start an
@@ -233,10 +233,10 @@ func (l MirrorLeader) BeginAt(offset int64) error {
 	case v.log.StartOffset() != v.log.End().Offset && (!v.mirrored.Skip || offset < v.log.End().Offset):
 		return &storage.UnexpectedOffsetError{Got: offset, Want: v.log.End().Offset}
 	}
-	if err := l.truncateLog(v.log, truncation{reason: startMoved, offset: offset, restart: true}); err != nil {
+	if err := l.watermarks.truncateLog(v.log, truncation{reason: startMoved, offset: offset, restart: true}); err != nil {
 		return err
 	}
-	l.logStartMoved() // the followers begin there too
+	l.watermarks.logStartMoved() // the followers begin there too
 	l.recheck()
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/base/seqlock"
 	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
@@ -18,6 +17,8 @@ import (
 // A Partition is this broker's replica of one partition. Many goroutines may use it.
 type Partition struct {
 	partitionCore
+	watermarks watermarks
+	readers    readers
 
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
 	// ISR. Only the goroutine that applies the metadata uses it.
@@ -30,8 +31,6 @@ type Partition struct {
 	eligible func(broker int32, epoch int64) bool // mayJoinLocked
 	timed    func()                               // tells the evictor that an append is being timed
 
-	bounds  seqlock.Value[bounds]
-	readers readers
 	awaited awaitedRepairs
 	opened  atomic.Bool // bounds has valid offsets
 	// placed is the integrity of the replica until its log is open. It does not change.
@@ -44,21 +43,6 @@ type Partition struct {
 	followed atomic.Pointer[following]
 	copy     copyState
 }
-
-// keptEnds is the number of log ends whose position a partition remembers. If the high watermark
-// lags further behind, each read has to look it up in the index.
-const keptEnds = 32
-
-// bounds has the offsets up to which consumers may read, and up to which producers with acks=all
-// have their answers. It changes under Partition.mu.
-type bounds struct {
-	hw, lso storage.Position
-	durable int64
-}
-
-// lastStable returns the last stable offset of a log that begins at offset start. The beginning of
-// an open transaction may be deleted. Source: Kafka's UnifiedLog.maybeIncrementFirstUnstableOffset.
-func (b bounds) lastStable(start int64) int64 { return max(b.lso.Offset, start) }
 
 // Topic returns the topic's name.
 func (p *Partition) Topic() string { return p.topic }
@@ -81,11 +65,11 @@ func (p *Partition) UnderMinISR() bool { return p.view.Load().underMinISR }
 
 // HighWatermark returns the offset below which all records are committed. By default they are
 // durable too, see [state.DiskWait].
-func (p *Partition) HighWatermark() int64 { return p.bounds.Load().hw.Offset }
+func (p *Partition) HighWatermark() int64 { return p.watermarks.bounds.Load().hw.Offset }
 
 // DurableOffset returns the offset below which a leader's records have what acks=all promises: they
 // are committed and, unless ottla.acks.durable is off, on the disk of each in-sync replica.
-func (p *Partition) DurableOffset() int64 { return p.bounds.Load().durable }
+func (p *Partition) DurableOffset() int64 { return p.watermarks.bounds.Load().durable }
 
 // LastStableOffset returns the offset below which no transaction is open. It is at
 // most the high watermark.
@@ -94,7 +78,7 @@ func (p *Partition) LastStableOffset() int64 {
 	if log := p.view.Load().log; log != nil {
 		start = log.ReadableStart()
 	}
-	return p.bounds.Load().lastStable(start)
+	return p.watermarks.bounds.Load().lastStable(start)
 }
 
 // Traffic returns how many bytes of batches clients have written and read here since the replica
@@ -217,7 +201,7 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 		p.received.Add(int64(len(batch)))
 	}
 	if h.Attributes.Control() && v.isr == 1 {
-		p.expectMarker(v.leaderEpoch, a.End.Offset)
+		p.readers.expectMarker(v.leaderEpoch, a.End.Offset)
 	}
 	if err := p.appended(v.leaderEpoch, a.End, awaited, o.Group); err != nil {
 		return Appended{}, err
@@ -238,9 +222,9 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	at := group.now()
 	env := p.envAt(at)
 	if len(p.mu.state.Registration().Replicas) > 1 {
-		p.rememberLocked(end)
+		p.watermarks.rememberLocked(end)
 	}
-	if awaited || env.Disks == state.EveryoneWaits && p.appendedUnawaitedLocked(end.Offset) {
+	if awaited || env.Disks == state.EveryoneWaits && p.readers.appendedUnawaitedLocked(end.Offset) {
 		p.mu.state.Want(end.Offset) // before the followers fetch it
 		switch log := p.mu.log; {
 		case group != nil:
@@ -249,13 +233,13 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 			w.add(func() { log.SyncTo(end.Offset) })
 		}
 	}
-	p.mu.ages.Append(end.Offset, at.Sub(p.set.started))
+	p.watermarks.ages.Append(end.Offset, at.Sub(p.set.started))
 	if p.mu.state.Appended(p.mu.log.End().Offset, &env) {
-		p.movedLocked(&w)
+		p.watermarks.movedLocked(&w)
 	}
 	p.observeSoonLocked(&w)
 	if group == nil {
-		p.mu.subs.fire(&w, LogEnd)
+		p.watermarks.subs.fire(&w, LogEnd)
 	} else {
 		group.appended = append(group.appended, p)
 	}
@@ -282,10 +266,10 @@ func (p *Partition) synced() {
 		// Followers report their disks only on request. Without one after a background sync, the
 		// high watermark of a partition without readers would stand still, and so would retention.
 		if env.Disks == state.EveryoneWaits && p.mu.state.Want(synced) {
-			p.mu.subs.fire(&w, LogEnd)
+			p.watermarks.subs.fire(&w, LogEnd)
 		}
 		if p.mu.state.Synced(synced, &env) {
-			p.movedLocked(&w)
+			p.watermarks.movedLocked(&w)
 		}
 	}
 	p.mu.Unlock()
@@ -307,79 +291,6 @@ func (p *Partition) envAt(now time.Time) state.Env {
 		MinISR: c.minISR(p.mu.target), Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
 		AwaitsLineage: p.awaitsLineageLocked(),
 	}
-}
-
-// movedLocked publishes that the high watermark or the durable offset has moved.
-func (p *Partition) movedLocked(w *wakes) {
-	was := p.bounds.Load()
-	if p.mu.state.HighWatermark() != was.hw.Offset {
-		p.publishBoundsLocked(w)
-		return
-	}
-	p.bounds.Store(bounds{was.hw, was.lso, p.mu.state.DurableOffset()})
-	p.acknowledgeLocked(was.durable, w)
-}
-
-// publishBoundsLocked updates the offsets up to which consumers may read, and collects the
-// functions that wake waiters.
-func (p *Partition) publishBoundsLocked(w *wakes) {
-	hw := p.positionLocked(p.mu.state.HighWatermark())
-	firstUnstable := p.mu.log.Producers().FirstUnstable
-	if p.view.Load().mirrored.IsReadOnly() {
-		firstUnstable = p.mu.log.Producers().FirstUnstableMirrored
-	}
-	lso, unstable := firstUnstable(hw.Offset)
-	if !unstable || lso.Offset > hw.Offset {
-		lso = hw
-	}
-	was := p.bounds.Load()
-	p.bounds.Store(bounds{hw, lso, p.mu.state.DurableOffset()})
-	p.acknowledgeLocked(was.durable, w)
-	p.readers.wokenLocked(hw.Offset != was.hw.Offset)
-	p.mu.subs.fire(w, Committed)
-}
-
-// acknowledgeLocked wakes those who wait for the durable offset, which was at was before.
-func (p *Partition) acknowledgeLocked(was int64, w *wakes) {
-	durable := p.mu.state.DurableOffset()
-	if durable == was {
-		return
-	}
-	if first := p.mu.waiters.first; first != nil && first.offset <= durable {
-		p.mu.waiters.reached(durable, p.enoughReplicasLocked(), w)
-	}
-	news := Durable
-	if r := p.mu.state.Registration(); len(r.ISR) < len(r.Replicas) {
-		news |= LogEnd // to join the ISR a follower must sync its log so far
-	}
-	p.mu.subs.fire(w, news)
-}
-
-// positionLocked returns the position of an offset, if that is one of the last log ends.
-func (p *Partition) positionLocked(offset int64) storage.Position {
-	if end := p.mu.log.End(); end.Offset == offset {
-		return end
-	}
-	if end := p.mu.log.DurableEnd(); end.Offset == offset && end.Pos >= 0 {
-		return end
-	}
-	if p.mu.ends == nil {
-		return storage.Position{Offset: offset, Pos: -1}
-	}
-	for _, end := range p.mu.ends {
-		if end.Offset == offset && offset > 0 {
-			return end
-		}
-	}
-	return storage.Position{Offset: offset, Pos: -1}
-}
-
-func (p *Partition) rememberLocked(end storage.Position) {
-	if p.mu.ends == nil {
-		p.mu.ends = new([keptEnds]storage.Position)
-	}
-	p.mu.ends[p.mu.next] = end
-	p.mu.next = (p.mu.next + 1) % keptEnds
 }
 
 // Ready waits until the replica has caught up with the metadata, ctx ends, or the replica is gone.

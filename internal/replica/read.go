@@ -123,7 +123,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	}
 	if o.Near != nil && v.role == state.Leader {
 		if id := p.preferredReadReplica(&o); id >= 0 {
-			b, start := p.bounds.Load(), v.log.ReadableStart()
+			b, start := p.watermarks.bounds.Load(), v.log.ReadableStart()
 			return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, ReadFrom: &id}, nil
 		}
 	}
@@ -131,7 +131,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 	r, err = p.read(v, &o)
 	if err != nil && o.AwaitsRepair && p.expectsRepair(v, known, err) {
 		r.Slice.Release()
-		b := p.bounds.Load()
+		b := p.watermarks.bounds.Load()
 		r, err = ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(v.startFor(false)), More: true, Repairing: true}, nil
 	}
 	r.LogStartOffset = v.startFor(o.keepsCopy())
@@ -174,7 +174,7 @@ func (p *Partition) compare(v *view, o *ReadOptions) (ReadResult, error) {
 	}
 	switch state.Diverge(o.LastFetchedEpoch, o.Offset, start, e) {
 	case state.Diverged:
-		b := p.bounds.Load()
+		b := p.watermarks.bounds.Load()
 		return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, Diverging: new(e)}, nil
 	case state.EpochNewer, state.BeforeStart:
 		return ReadResult{}, &storage.OffsetOutOfRangeError{Offset: o.Offset, Start: start, End: end}
@@ -183,7 +183,7 @@ func (p *Partition) compare(v *view, o *ReadOptions) (ReadResult, error) {
 }
 
 func (p *Partition) read(v *view, o *ReadOptions) (ReadResult, error) {
-	b := p.bounds.Load()
+	b := p.watermarks.bounds.Load()
 	upTo := b.hw
 	switch o.Isolation {
 	case ReadCommitted:
@@ -327,7 +327,7 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 	change, err := p.fetchedLocked(f, &env, &w)
 	syncTo = p.mu.state.SyncTo(f.Replica, &env)
 	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
-		p.mu.subs.fire(&w, everything)
+		p.watermarks.subs.fire(&w, everything)
 	}
 	p.mu.Unlock()
 	w.run()
@@ -343,7 +343,7 @@ func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo
 func (p *Partition) fetchedLocked(f state.Fetch, env *state.Env, w *wakes) (*state.Proposal, error) {
 	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, env)
 	if moved {
-		p.movedLocked(w)
+		p.watermarks.movedLocked(w)
 	}
 	p.observeSoonLocked(w)
 	return change, err

@@ -25,6 +25,8 @@ const syncTimeout = 2 * time.Second
 // readers is what a leader knows of its readers. All fields change under Partition.mu. The atomic
 // ones let most reads do without that lock.
 type readers struct {
+	*partitionCore
+	watermarks *watermarks
 	// waiting says that a reader has read since the last wake, and may wait for the next append.
 	waiting atomic.Bool
 	// expected is the high watermark that a new reader may count on: the end of records that were
@@ -53,24 +55,24 @@ func (r *readers) wokenLocked(highWatermarkMoved bool) {
 
 // appendedUnawaitedLocked notes an append that ends at an offset, and whose producer waits for no
 // disk. It reports whether to start the sync all the same.
-func (p *Partition) appendedUnawaitedLocked(end int64) (sync bool) {
-	alone := len(p.mu.state.Registration().ISR) == 1
+func (r *readers) appendedUnawaitedLocked(end int64) (sync bool) {
+	alone := len(r.mu.state.Registration().ISR) == 1
 	// A leader does not see the readers that wait at its followers.
-	sync = p.readers.waiting.Load() || p.set.o.ReadsAtFollowers && !alone || p.config.Load().syncsEachBatch()
+	sync = r.waiting.Load() || r.set.o.ReadsAtFollowers && !alone || r.config.Load().syncsEachBatch()
 	// With followers, no client can count on a record before its round of replication has ended.
 	if alone || !sync {
-		p.readers.expectLocked(end)
+		r.expectLocked(end)
 	}
 	return sync
 }
 
 // expectMarker has new readers of a lone replica wait for a transaction marker that ends at an
 // offset. EndTxn responds before its markers are durable, as acks=1 does.
-func (p *Partition) expectMarker(epoch int32, end int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ledSinceLocked(epoch) == nil {
-		p.readers.expectLocked(end)
+func (r *readers) expectMarker(epoch int32, end int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ledSinceLocked(epoch) == nil {
+		r.expectLocked(end)
 	}
 }
 
@@ -84,26 +86,26 @@ func (p *Partition) NoteReader() {
 	p.mu.Lock()
 	p.readers.waiting.Store(true)
 	p.mu.Unlock()
-	p.syncUnawaited()
+	p.readers.syncUnawaited()
 }
 
 // syncUnawaited starts the sync of the records that no producer and no reader has waited for.
-func (p *Partition) syncUnawaited() {
-	if p.readers.expected.Load() <= p.HighWatermark() {
+func (r *readers) syncUnawaited() {
+	if r.expected.Load() <= r.watermarks.high() {
 		return
 	}
 	var w wakes
-	p.mu.Lock()
-	if p.leadsDurablyLocked() {
-		p.wantLocked(p.readers.expected.Load(), &w)
+	r.mu.Lock()
+	if r.leadsDurablyLocked() {
+		r.watermarks.wantLocked(r.expected.Load(), &w)
 	}
-	p.mu.Unlock()
+	r.mu.Unlock()
 	w.run()
 }
 
 // leadsDurablyLocked reports whether the replica leads, and its high watermark waits for the disks.
-func (p *Partition) leadsDurablyLocked() bool {
-	return p.IsLeader() && p.set.disks(p.config.Load()) == state.EveryoneWaits
+func (r *readers) leadsDurablyLocked() bool {
+	return r.IsLeader() && r.set.disks(r.config.Load()) == state.EveryoneWaits
 }
 
 // A PendingSync is a sync that a reader has to wait for. The zero value is one that has ended.
@@ -124,12 +126,12 @@ func (p *Partition) PendingSync() (s PendingSync) {
 	var w wakes
 	p.mu.Lock()
 	// A deadline needs a high watermark that is still to move, since only that resets it.
-	if p.readers.expected.Load() > p.HighWatermark() && p.leadsDurablyLocked() && !p.UnderMinISR() {
+	if p.readers.expected.Load() > p.HighWatermark() && p.readers.leadsDurablyLocked() && !p.UnderMinISR() {
 		if p.readers.deadline.IsZero() {
 			p.readers.deadline = time.Now().Add(syncTimeout)
 		}
 		s = PendingSync{p, p.mu.since, p.readers.expected.Load(), p.readers.deadline}
-		p.wantLocked(s.offset, &w)
+		p.watermarks.wantLocked(s.offset, &w)
 	}
 	p.mu.Unlock()
 	w.run()

@@ -143,7 +143,7 @@ func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.Reb
 	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
 	p.copy.lease = 0
-	return p.truncateLog(log, truncation{reason: copyAgain, offset: max(leaderStart, 0), restart: true})
+	return p.watermarks.truncateLog(log, truncation{reason: copyAgain, offset: max(leaderStart, 0), restart: true})
 }
 
 // missesMarker reports whether a follower that starts at offset with the producer state of past may

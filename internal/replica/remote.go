@@ -86,7 +86,7 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 	if past.Start < next {
 		t.past = &past
 	}
-	if err := p.truncateLog(log, t); err != nil {
+	if err := p.watermarks.truncateLog(log, t); err != nil {
 		return err
 	}
 	p.set.logger.Info("restored a partition from remote storage", "topic", p.topic, "partition", p.id, "logStartOffset", past.Start, "logEndOffset", next)
@@ -168,7 +168,7 @@ var errNoRemote = fmt.Errorf("%w, which this broker does not use (set remote.log
 // RemoteArrived wakes those who wait for records of a partition from remote storage.
 func (s *Set) RemoteArrived(topicID uuid.UUID, partition int32) {
 	if p, err := s.Get(topicID, partition); err == nil {
-		p.logStartMoved()
+		p.watermarks.logStartMoved()
 	}
 }
 
@@ -176,8 +176,8 @@ func (s *Set) RemoteArrived(topicID uuid.UUID, partition int32) {
 // has changed the log start offset.
 func (s *Set) RemoteStartMoved(topicID uuid.UUID, partition int32) {
 	if p, err := s.Get(topicID, partition); err == nil {
-		p.publishStable()
-		p.logStartMoved()
+		p.watermarks.publishStable()
+		p.watermarks.logStartMoved()
 		s.fetchers.synced(p)
 	}
 }
@@ -194,5 +194,5 @@ func (p *Partition) Leadership() (log *storage.Log, epoch int32, leads bool) {
 // CopyLimit returns the offset below which the records are committed, and all their transactions
 // have ended. Unlike the last stable offset it may lie among condemned records.
 func (p *Partition) CopyLimit(log *storage.Log) int64 {
-	return p.bounds.Load().lastStable(log.StartOffset())
+	return p.watermarks.bounds.Load().lastStable(log.StartOffset())
 }

@@ -505,7 +505,7 @@ func (s *Set) shrinkLoop() {
 
 func (s *Set) checkISRs() {
 	for p := range s.Partitions {
-		p.syncUnawaited()
+		p.readers.syncUnawaited()
 		p.shrink()
 	}
 }

@@ -143,5 +143,5 @@ func (p *Partition) restartFollower(epoch int32, told fetcher.Position, t trunca
 	if err != nil || !stillEnds(log, told) {
 		return err
 	}
-	return p.truncateLog(log, t)
+	return p.watermarks.truncateLog(log, t)
 }

@@ -10,7 +10,7 @@ import (
 
 // An election takes for granted that a member of the ISR or the ELR has all committed records,
 // unless its log is marked as incomplete. A replica that truncates or empties its log can break
-// that premise. So Partition.truncateLog is the only function that does either, and its callers
+// that premise. So watermarks.truncateLog is the only function that does either, and its callers
 // state their reason. checkTruncation has what each reason permits.
 
 // A truncationReason says why a replica removes the end of its log, or all of it.
@@ -46,11 +46,11 @@ type truncation struct {
 }
 
 // truncateLog truncates or restarts the replica's log, and brings the high watermark in line with
-// it. The caller holds p.following. Errors are those of [storage.Log.TruncateTo] and
+// it. The caller holds m.following. Errors are those of [storage.Log.TruncateTo] and
 // [storage.IntegrityKeeper.MarkIncomplete].
-func (p *Partition) truncateLog(log *storage.Log, t truncation) (err error) {
+func (m *watermarks) truncateLog(log *storage.Log, t truncation) (err error) {
 	if invariant.Enabled() {
-		p.checkTruncation(log, t)
+		m.checkTruncation(log, t)
 	}
 	end := log.End().Offset
 	if t.reason == copyAgain && t.offset < end {
@@ -68,25 +68,25 @@ func (p *Partition) truncateLog(log *storage.Log, t truncation) (err error) {
 		err = log.TruncateTo(t.offset)
 	}
 	if err == nil || log.End().Offset != end { // a disk can fail or fill up after the log has changed
-		p.truncated(log, t.restart)
+		m.truncated(log, t.restart)
 	}
 	return err
 }
 
 // truncated updates the partition's offsets after its log was truncated, or has restarted.
-func (p *Partition) truncated(log *storage.Log, restarted bool) {
+func (m *watermarks) truncated(log *storage.Log, restarted bool) {
 	var w wakes
-	p.mu.Lock()
+	m.mu.Lock()
 	end := log.End().Offset
-	p.mu.ends = nil
+	m.ends = nil
 	if restarted {
-		p.mu.ages.Begin(end, time.Since(p.set.started))
-		p.mu.state.StartedAt(end)
+		m.ages.Begin(end, time.Since(m.set.started))
+		m.mu.state.StartedAt(end)
 	} else {
-		p.mu.ages.Truncate(end)
-		p.mu.state.Truncated(end)
+		m.ages.Truncate(end)
+		m.mu.state.Truncated(end)
 	}
-	p.publishBoundsLocked(&w)
-	p.mu.Unlock()
+	m.publishBoundsLocked(&w)
+	m.mu.Unlock()
 	w.run()
 }

@@ -46,14 +46,3 @@ func (p *Partition) HasUnresolvedTxns() (unresolved bool) {
 	}
 	return unresolved
 }
-
-// publishStable publishes the last stable offset after transactions may have been resolved.
-func (p *Partition) publishStable() {
-	var w wakes
-	p.mu.Lock()
-	if p.servesLocked() {
-		p.publishBoundsLocked(&w)
-	}
-	p.mu.Unlock()
-	w.run()
-}

@@ -18,7 +18,7 @@ func (p *Partition) confirmStart(log *storage.Log, followerStart int64) error {
 	if _, err := log.DeleteRecordsBefore(agreed); err != nil {
 		return err
 	}
-	p.logStartMoved()
+	p.watermarks.logStartMoved()
 	return nil
 }
 
@@ -28,7 +28,7 @@ func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) e
 		if _, err := log.DeleteRecordsBefore(leaderStart); err != nil {
 			return err
 		}
-		p.publishStable()
+		p.watermarks.publishStable()
 	}
 	// Below its high watermark only can the leader have confirmed the start.
 	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.Remote().IsTiered() {

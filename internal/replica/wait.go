@@ -33,10 +33,10 @@ func (p *Partition) Await(w *Waiter, epoch int32, offset int64, woken func()) (o
 	case err != nil:
 		w.err, over = err, true
 	case p.mu.state.DurableOffset() >= offset:
-		w.err, over = p.enoughReplicasLocked(), true
+		w.err, over = p.watermarks.enoughReplicasLocked(), true
 	default:
-		p.mu.waiters.add(w)
-		p.wantLocked(offset, &news)
+		p.watermarks.waiters.add(w)
+		p.watermarks.wantLocked(offset, &news)
 	}
 	p.mu.Unlock()
 	news.run()
@@ -68,17 +68,6 @@ func (p *Partition) LedSince(epoch int32) error {
 	return p.ledSinceLocked(epoch)
 }
 
-// wantLocked has all replicas sync their logs up to offset, if they were not asked to when the
-// records were appended: a producer may have sent them with acks=1 before.
-func (p *Partition) wantLocked(offset int64, w *wakes) {
-	if !p.config.Load().isDurable() || !p.mu.state.Want(offset) {
-		return
-	}
-	log := p.mu.log
-	w.add(func() { log.SyncTo(offset) })
-	p.mu.subs.fire(w, LogEnd)
-}
-
 // Done reports whether the wait is over. The error says why the records were not committed:
 // *NotLeaderError, ErrUnknownPartition, *OfflineError, or *NotEnoughReplicasError with AfterAppend
 // set. The leader's log has the records all the same, and they may still be committed later.
@@ -96,18 +85,8 @@ func (w *Waiter) Cancel() {
 	w.p.mu.Lock()
 	defer w.p.mu.Unlock()
 	if w.queued {
-		w.p.mu.waiters.remove(w)
+		w.p.watermarks.waiters.remove(w)
 	}
-}
-
-// enoughReplicasLocked returns an error if too few replicas are in sync. An append with acks=all
-// checks that at the end. Source: Kafka's Partition.checkEnoughReplicasReachOffset.
-func (p *Partition) enoughReplicasLocked() error {
-	minISR := p.config.Load().minISR(p.mu.target)
-	if !p.mu.state.UnderMinISR(minISR) {
-		return nil
-	}
-	return &NotEnoughReplicasError{ISR: len(p.mu.state.Registration().ISR), MinISR: minISR, AfterAppend: true}
 }
 
 // A waiterList has waiters ordered by offset. Most are added at its end.
@@ -190,7 +169,7 @@ func (p *Partition) Subscribe(s *Subscription, to Interest, news func()) {
 	s.armed.Store(true)
 	var w wakes
 	p.mu.Lock()
-	p.mu.subs.add(s)
+	p.watermarks.subs.add(s)
 	if p.mu.gone != nil && s.armed.Swap(false) {
 		s.collect(&w)
 	}
@@ -211,7 +190,7 @@ func (s *Subscription) Close() {
 		return
 	}
 	s.p.mu.Lock()
-	s.p.mu.subs.remove(s)
+	s.p.watermarks.subs.remove(s)
 	s.p.mu.Unlock()
 	s.p = nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // TestOneFunctionTruncatesReplicas finds code that truncates or empties a replica's log without
-// Partition.truncateLog, which holds the rule that elections depend on.
+// watermarks.truncateLog, which holds the rule that elections depend on.
 func TestOneFunctionTruncatesReplicas(t *testing.T) {
 	methods := []string{"TruncateTo", "TruncateFullyAndStartAt", "StartBehind"} // of storage.Log
 	allowed := []string{"internal/replica/truncation.go", "internal/storage/", "internal/quorum/"}
@@ -25,7 +25,7 @@ func TestOneFunctionTruncatesReplicas(t *testing.T) {
 				return true
 			}
 			if x, ok := selector.X.(*ast.Ident); !ok || x.Name != "state" { // that package has two of the names
-				t.Errorf("%s uses %s: call Partition.truncateLog, with a reason", file, selector.Sel.Name)
+				t.Errorf("%s uses %s: call watermarks.truncateLog, with a reason", file, selector.Sel.Name)
 			}
 			return true
 		})

@@ -56,7 +56,7 @@ var mutants = []mutant{
 	{
 		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
 		old: "		err = p.prepareFollower(log, target)\n",
-		new: "		if !log.Integrity().Role.Begun {\n			err = p.truncateLog(log, truncation{reason: leaderDiffers, offset: p.HighWatermark()})\n		}\n",
+		new: "		if !log.Integrity().Role.Begun {\n			err = p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: p.HighWatermark()})\n		}\n",
 	},
 	{
 		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,
@@ -165,7 +165,7 @@ var mutants = []mutant{
 		new: "	case false:",
 	},
 	{
-		name: "the last stable offset is one too high", file: "internal/replica/partition.go",
+		name: "the last stable offset is one too high", file: "internal/replica/watermarks.go",
 		old: "	if !unstable || lso.Offset > hw.Offset {",
 		new: "	if lso.Offset++; !unstable || lso.Offset > hw.Offset {",
 	},

@@ -22,7 +22,7 @@ RULE(ElectableKeepsLog, "replica/state.ChooseRemedy")
 // A withdrawal begins a leader epoch, so the replica does not truncate in one that it fetched in.
 RULE(WithdrawalBeginsEpoch, "controller.turn.withdrawReplica")
 // The log is marked as incomplete before it is truncated.
-RULE(MarkedBeforeTruncation, "replica.Partition.truncateLog")
+RULE(MarkedBeforeTruncation, "replica.watermarks.truncateLog")
 // A follower joins only by a fetch of this leader epoch.
 RULE(JoinNeedsFetch, "replica/state.Partition.Expand")
 // That holds also for a follower that was in the ISR when the epoch began.
