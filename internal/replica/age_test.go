@@ -62,13 +62,13 @@ func TestAgeAtFollower(t *testing.T) {
 			b, _ := batch(time.Now().UnixMilli()-60_000, "x")
 			record.SetBaseOffset(b, base)
 			record.SetLeaderEpoch(b, 0)
-			f.ok(p.appendAsFollower(nil, 0, b, leaderHW, 0))
+			f.ok(p.follower.appendAsFollower(nil, 0, b, leaderHW, 0))
 		}
 		send(0, 5) // four behind
 		time.Sleep(time.Second)
 		send(1, 2)
 		time.Sleep(time.Second)
-		f.ok(p.appendAsFollower(nil, 0, nil, 2, 0))
+		f.ok(p.follower.appendAsFollower(nil, 0, nil, 2, 0))
 		f.hasAge(p, 0, Age{Duration: 62 * time.Second, Known: true, Estimated: true})
 		f.hasAge(p, 1, Age{Duration: time.Second, Known: true})
 		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))

@@ -21,6 +21,7 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	core := &p.partitionCore
 	p.watermarks = watermarks{partitionCore: core, readers: &p.readers}
 	p.readers = readers{partitionCore: core, watermarks: &p.watermarks}
+	p.follower = follower{partitionCore: core, watermarks: &p.watermarks}
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -183,7 +184,7 @@ func (p *Partition) settle() {
 	}
 	p.dir.Load().settled.Add(1)
 	p.markComplete()
-	p.set.fetchers.follow(p)
+	p.set.fetchers.follow(&p.follower)
 }
 
 // retryOrFail has settle called again if the cause of err can pass. Otherwise it takes the replica
@@ -287,7 +288,7 @@ func (p *Partition) prepare(log *storage.Log, target *metadata.Partition) error 
 	}
 	if err == nil {
 		log.IntegrityKeeper().BeginRole(target.LeaderEpoch, lastResort)
-		p.probing.Store(p.mustProbe(log, target))
+		p.follower.probing.Store(p.follower.mustProbe(log, target))
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func (s *Set) Due(txnTimeout time.Duration) (due []duty.Work) {
 			add(p.commitDue(v))
 			add(p.transactionDue(v, txnTimeout))
 		} else {
-			add(p.replicationDue())
+			add(p.follower.replicationDue())
 		}
 	}
 	return due
@@ -110,12 +110,12 @@ type followStatus struct {
 // A response of the leader counts as progress although it has no records of this replica, unless
 // the replica has an error. It may have caught up, or wait for its turn among others, or for the
 // leader's throttle.
-func (p *Partition) replicationDue() (w duty.Work, ok bool) {
-	if p.isListedInSync() {
+func (f *follower) replicationDue() (w duty.Work, ok bool) {
+	if f.isListedInSync() {
 		return w, false
 	}
-	w = duty.Work{Duty: duty.Replication, Progress: p.LogEndOffset()}
-	g := p.followed.Load()
+	w = duty.Work{Duty: duty.Replication, Progress: f.LogEndOffset()}
+	g := f.sink.Load()
 	if g == nil {
 		return w, true
 	}
@@ -123,7 +123,7 @@ func (p *Partition) replicationDue() (w duty.Work, ok bool) {
 	if w.Err != nil || g.status.stopped.Load() {
 		return w, true
 	}
-	throttle := p.throttleAt(math.MaxInt64)
+	throttle := f.throttleAt(math.MaxInt64)
 	w.Progress += g.source.responses.Load()
 	w.Queued = throttle != nil && throttle.Delay(time.Now()) > 0
 	return w, true

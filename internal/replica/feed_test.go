@@ -138,7 +138,7 @@ func TestSteadyBatchAllocatesNothing(t *testing.T) {
 		if !ok {
 			t.Fatal("the feed has ended")
 		}
-		follower.ok(replica.appendAsFollower(&commits, 0, records, r.HighWatermark, r.LogStartOffset))
+		follower.ok(replica.follower.appendAsFollower(&commits, 0, records, r.HighWatermark, r.LogStartOffset))
 		d.fetch.From, d.fetch.SyncedOffset = r.End, r.End.Offset
 		waiter.Cancel()
 	}
@@ -154,7 +154,7 @@ func TestSteadyBatchAllocatesNothing(t *testing.T) {
 func TestLeaderWantsNoSyncOfItsFormerLeader(t *testing.T) {
 	f := newFixture(t, vfs.NewMem(), nil, "/d")
 	p, _ := feedFollower(f)
-	p.want(100)
+	p.follower.want(100)
 	if got := f.fetch(p, 2, 0, -1).SyncTo; got != 1 {
 		t.Errorf("the follower is asked to sync up to %d, and the log ends at 1", got)
 	}

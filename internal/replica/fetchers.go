@@ -83,22 +83,22 @@ func newFetchers(s *Set) *fetchers {
 
 // follow has the right fetcher follow a replica's leader, or none if it leads itself. The
 // directory's worker calls it once the replica has become what the metadata says.
-func (f *fetchers) follow(p *Partition) {
+func (f *fetchers) follow(r *follower) {
 	if f.set.o.Fetch.Call == nil {
 		return
 	}
-	v := p.view.Load()
+	v := r.view.Load()
 	if v.err != nil || v.role != state.Follower || v.leader < 0 {
-		f.leave(p)
+		f.leave(r)
 		return
 	}
-	l := lane{v.leader, p.dir.Load(), laneNumber(p, f.lanes.Load()), liveLane}
-	if !p.isListedInSync() {
+	l := lane{v.leader, r.dir.Load(), laneNumber(r, f.lanes.Load()), liveLane}
+	if !r.isListedInSync() {
 		l.kind = catchUpLane
 	}
-	next := &following{p: p, epoch: v.leaderEpoch, source: f.sourceOf(l), status: new(followStatus)}
-	f.replace(p, next)
-	next.source.fetcher.Add(p.key(), p.topic, next)
+	next := &following{follower: r, epoch: v.leaderEpoch, source: f.sourceOf(l), status: new(followStatus)}
+	f.replace(r, next)
+	next.source.fetcher.Add(r.key(), r.topic, next)
 }
 
 // sourceOf returns the source of a lane, whose fetcher runs.
@@ -136,28 +136,28 @@ func (f *fetchers) reroute(g *following, to laneKind) {
 	next.source = f.sourceOf(l)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if g.p.followed.CompareAndSwap(g, &next) {
-		next.source.fetcher.Add(g.p.key(), g.p.topic, &next) // under the lock, so that it replaces no later sink
+	if g.follower.sink.CompareAndSwap(g, &next) {
+		next.source.fetcher.Add(g.follower.key(), g.follower.topic, &next) // under the lock, so that it replaces no later sink
 	}
 }
 
 // synced has the leader told how far a replica is on the disk.
-func (*fetchers) synced(p *Partition) {
-	if follows := p.followed.Load(); follows != nil {
-		follows.source.fetcher.Touch(p.key(), follows)
+func (*fetchers) synced(r *follower) {
+	if follows := r.sink.Load(); follows != nil {
+		follows.source.fetcher.Touch(r.key(), follows)
 	}
 }
 
 // leave ends the following of a replica.
-func (f *fetchers) leave(p *Partition) { f.replace(p, nil) }
+func (f *fetchers) leave(r *follower) { f.replace(r, nil) }
 
 // replace makes next the sink of a replica, and takes the former one out of its fetcher.
-func (f *fetchers) replace(p *Partition, next *following) {
+func (f *fetchers) replace(r *follower, next *following) {
 	f.mu.Lock()
-	was := p.followed.Swap(next)
+	was := r.sink.Swap(next)
 	f.mu.Unlock()
 	if was != nil {
-		was.source.fetcher.Remove(p.key(), was)
+		was.source.fetcher.Remove(r.key(), was)
 	}
 }
 
@@ -175,8 +175,8 @@ func (s *Set) SilentLeaders() (silent []int32) {
 }
 
 // laneNumber spreads replicas evenly over the lanes of a leader and log directory.
-func laneNumber(p *Partition, lanes int32) int {
+func laneNumber(r *follower, lanes int32) int {
 	h := fnv.New32a()
-	h.Write(p.topicID[:])
-	return int((h.Sum32() + uint32(p.id)) % uint32(lanes))
+	h.Write(r.topicID[:])
+	return int((h.Sum32() + uint32(r.id)) % uint32(lanes))
 }

@@ -65,7 +65,7 @@ func TestEmptyLogWithoutEpoch(t *testing.T) {
 				l.answerOffset(want)
 			}
 			synctest.Wait()
-			if at, _ := f.ready(topicA).position(2, false); at.Offset != want || at.LogStart != want {
+			if at, _ := f.ready(topicA).follower.position(2, false); at.Offset != want || at.LogStart != want {
 				t.Errorf("after a response with the log start %d the follower is at %+v, want %d", leaderStart, at, want)
 			}
 			f.close(false)
@@ -99,7 +99,7 @@ func TestDoubtedBatchIsNotReportedAsDurable(t *testing.T) {
 		log := p.view.Load().log
 		<-l.asked
 		f.ok(log.Flush(2))
-		if at, _ := p.position(2, false); at.Synced != 1 || log.DoubtedFrom() != 1 {
+		if at, _ := p.follower.position(2, false); at.Synced != 1 || log.DoubtedFrom() != 1 {
 			t.Errorf("the follower is at %+v, and doubts from %d on; want 1 for both", at, log.DoubtedFrom())
 		}
 		l.answer(5, startsAt(0))
@@ -126,7 +126,7 @@ func TestLogBelowItsMarkIsNotReportedAsDurable(t *testing.T) {
 			l.expectSynced(t, 0)
 			l.answer(5, startsAt(0))
 			synctest.Wait()
-			if at, _ := f.ready(topicA).position(2, false); at.Offset != int64(want) || at.Synced != at.Offset {
+			if at, _ := f.ready(topicA).follower.position(2, false); at.Offset != int64(want) || at.Synced != at.Offset {
 				t.Errorf("the follower is at %+v, want a durable log that ends at %d", at, want)
 			}
 			f.close(false)

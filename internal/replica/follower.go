@@ -2,31 +2,55 @@ package replica
 
 import (
 	"errors"
+	"sync/atomic"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica/fetcher"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
 
+// A follower is the part of a [Partition] that copies the leader's log: it appends, truncates and
+// restarts the log as the leader's responses say. A [following] hands it those responses.
+//
+// A response is old by the time it is handled. So the follower changes the log only while it holds
+// the following lock and still follows in the leader epoch of the request, see logIn. It
+// truncates only a log that still ends where the leader was told, see stillEnds.
+type follower struct {
+	*partitionCore
+	watermarks *watermarks
+	// sink is what its fetcher has of it; nil if it has no fetcher. It changes under fetchers.mu.
+	sink atomic.Pointer[following]
+	// probing says that the log start offset is yet to be compared with the leader's, see mustProbe.
+	probing atomic.Bool
+
+	// The following lock guards what the follower remembers of its leader's responses. A restart
+	// forgets it, so a copy that depends on a lease starts over.
+	lease uint64 // under which the last records were fetched; 0 for none
+	// purged is the offset below which the leader has removed tombstones and markers, as it last
+	// said.
+	purged int64
+}
+
 // next decides what follows from the leader's answer to a fetch in the given epoch.
-func (p *Partition) next(epoch int32, err error, diverging bool) state.Action {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.mu.gone != nil || p.mu.state == nil {
+func (f *follower) next(epoch int32, err error, diverging bool) state.Action {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.gone != nil || f.mu.state == nil {
 		return state.Stop
 	}
-	return p.mu.state.Next(epoch, err, diverging)
+	return f.mu.state.Next(epoch, err, diverging)
 }
 
 // position returns what a follower's fetch says of its log. ok is false if it does not follow in
 // the given leader epoch. verified is that of [following].
-func (p *Partition) position(epoch int32, verified bool) (at fetcher.Position, ok bool) {
-	log, err := p.follower(epoch)
+func (f *follower) position(epoch int32, verified bool) (at fetcher.Position, ok bool) {
+	log, err := f.logIn(epoch)
 	if err != nil {
 		return at, false
 	}
-	if p.probing.Load() {
+	if f.probing.Load() {
 		return fetcher.Position{LeaderEpoch: epoch, LastEpoch: storage.UnknownEpoch}, true
 	}
 	at.LeaderEpoch, at.Synced = epoch, log.DurableOffset() // before the end, as it may move meanwhile
@@ -34,17 +58,17 @@ func (p *Partition) position(epoch int32, verified bool) (at fetcher.Position, o
 		at.Synced = min(at.Synced, keptUnverified(log))
 	}
 	at.Offset, at.LogStart, at.LastEpoch = log.End().Offset, log.ReadableStart(), log.Epochs().Latest()
-	if log.Remote().IsTiered() && at.LogStart > p.HighWatermark() {
+	if log.Remote().IsTiered() && at.LogStart > f.watermarks.high() {
 		// The log may diverge below that offset, which the leader would no longer suspect.
 		at.LogStart = log.StartOffset()
 	}
 	return at, true
 }
 
-// follower returns the log if the replica follows in the given leader epoch. The following slot is
-// held.
-func (p *Partition) follower(epoch int32) (*storage.Log, error) {
-	v := p.view.Load()
+// logIn returns the log if the replica follows in the given leader epoch. That stays so only while
+// the caller holds the following lock.
+func (f *follower) logIn(epoch int32) (*storage.Log, error) {
+	v := f.view.Load()
 	switch {
 	case v.err != nil:
 		return nil, v.err
@@ -65,10 +89,10 @@ func stillEnds(log *storage.Log, told fetcher.Position) bool {
 // watermark and log start offset. group may be nil. Errors are those of
 // [storage.Log.AppendAsFollower], *LeaderEpochError if the leadership is another by now, ErrOpening
 // and *OfflineError.
-func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
-	p.following <- struct{}{}
-	defer func() { <-p.following }()
-	log, err := p.follower(epoch)
+func (f *follower) appendAsFollower(group *storage.CommitGroup, epoch int32, batches []byte, leaderHW, leaderLogStart int64) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
 	if err != nil {
 		return err
 	}
@@ -76,50 +100,50 @@ func (p *Partition) appendAsFollower(group *storage.CommitGroup, epoch int32, ba
 		_, err := log.AppendAsFollowerIn(group, batches)
 		if within, ok := errors.AsType[*storage.UnexpectedOffsetError](err); ok && within.Got < within.Want && log.StartOffset() == log.End().Offset {
 			// The leader's log begins within a batch, after DeleteRecords, and this one is empty.
-			if err = p.watermarks.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
+			if err = f.watermarks.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
 				_, err = log.AppendAsFollowerIn(group, batches)
 			}
 		}
 		if _, full := errors.AsType[*storage.ExhaustedError](err); full { // DeleteRecords may be what frees the disk
-			return errors.Join(err, p.followStart(log, leaderLogStart, leaderHW))
+			return errors.Join(err, f.followStart(log, leaderLogStart, leaderHW))
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := p.followStart(log, leaderLogStart, leaderHW); err != nil {
+	if err := f.followStart(log, leaderLogStart, leaderHW); err != nil {
 		return err
 	}
 	var w wakes
-	p.mu.Lock()
+	f.mu.Lock()
 	end := log.End()
-	p.watermarks.rememberLocked(end)
-	if now := group.Now().Sub(p.set.started); end.Offset >= leaderHW {
-		p.watermarks.ages.Append(end.Offset, now) // as the leader has just done
+	f.watermarks.rememberLocked(end)
+	if now := group.Now().Sub(f.set.started); end.Offset >= leaderHW {
+		f.watermarks.ages.Append(end.Offset, now) // as the leader has just done
 	} else {
-		p.watermarks.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
+		f.watermarks.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
 	}
-	if p.mu.state.Followed(end.Offset, leaderHW) {
-		p.watermarks.publishBoundsLocked(&w)
+	if f.mu.state.Followed(end.Offset, leaderHW) {
+		f.watermarks.publishBoundsLocked(&w)
 	}
-	p.mu.Unlock()
+	f.mu.Unlock()
 	w.run()
 	return nil
 }
 
 // want has the fetcher told of each sync of a follower's log, until that is durable up to offset.
 // See synced.
-func (p *Partition) want(offset int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.mu.state.Role() == state.Follower { // as a leader it would wait for records that it lacks
-		p.mu.state.Want(offset)
+func (f *follower) want(offset int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.state.Role() == state.Follower { // as a leader it would wait for records that it lacks
+		f.mu.state.Want(offset)
 	}
 }
 
 // flush waits until all of a follower's log is on the disk.
-func (p *Partition) flush(epoch int32) error {
-	log, err := p.follower(epoch)
+func (f *follower) flush(epoch int32) error {
+	log, err := f.logIn(epoch)
 	if err != nil {
 		return err
 	}
@@ -129,22 +153,22 @@ func (p *Partition) flush(epoch int32) error {
 // realign cuts a follower's log, or begins it anew, so that its end lies within the leader's, which
 // holds the offsets from start up to end. told is what the leader was told of the log. If the end
 // was within that range, the error is errFetchAgain: the next fetch may fail as the last one did.
-func (p *Partition) realign(epoch int32, told fetcher.Position, start, end int64) error {
-	p.following <- struct{}{}
-	defer func() { <-p.following }()
-	log, err := p.follower(epoch)
+func (f *follower) realign(epoch int32, told fetcher.Position, start, end int64) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
 	if err != nil || !stillEnds(log, told) {
 		return err
 	}
-	if told.LastEpoch > epoch && !p.electable(p.set.nodeID) {
+	if told.LastEpoch > epoch && !f.electable(f.set.nodeID) {
 		// No leader has had that epoch yet, and this one would refuse each fetch.
-		return p.rebuild(log, start, state.CorruptEpoch)
+		return f.rebuild(log, start, state.CorruptEpoch)
 	}
 	was := log.End().Offset
 	to, restart := state.Realigned(was, start, end)
-	p.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", p.topic, "partition", p.id,
+	f.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", f.topic, "partition", f.id,
 		"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
-	if err := p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
+	if err := f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
 		return err
 	}
 	if to == was {
@@ -156,19 +180,66 @@ func (p *Partition) realign(epoch int32, told fetcher.Position, start, end int64
 // truncate cuts a follower's log that parted from its leader's, as the leader's EpochEnd says. told
 // is what the leader was told of the log, and leaderStart is the leader's log start offset. The log
 // is emptied if what would be left of it cannot be continued.
-func (p *Partition) truncate(epoch int32, told fetcher.Position, leader EpochEnd, leaderStart int64) error {
-	p.following <- struct{}{}
-	defer func() { <-p.following }()
-	log, err := p.follower(epoch)
+func (f *follower) truncate(epoch int32, told fetcher.Position, leader EpochEnd, leaderStart int64) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
 	if err != nil || !stillEnds(log, told) {
 		return err
 	}
 	end := log.End().Offset
 	ownEpoch, ownEnd := log.Epochs().End(leader.Epoch, end)
 	to := state.TruncateTo(leader, state.EpochEnd{Epoch: ownEpoch, Offset: ownEnd}, end)
-	c := p.continuation(log, to, leaderStart)
+	c := f.continuation(log, to, leaderStart)
 	if cause := c.Rebuild(); cause != "" {
-		return p.rebuild(log, leaderStart, cause)
+		return f.rebuild(log, leaderStart, cause)
 	}
-	return p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
+	return f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
+}
+
+// inheritArrival takes over the arrival time in a response of the leader of an epoch, after its
+// batches are appended. Errors are those of appendAsFollower.
+func (f *follower) inheritArrival(epoch int32, leader protocol.FetchArrival) error {
+	if leader.End <= 0 {
+		return nil
+	}
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
+	if err != nil {
+		return err
+	}
+	return log.InheritArrival(storage.Arrival(leader))
+}
+
+// inheritTxns takes over the transactions in a response of the leader of an epoch, before its
+// batches are appended. told is what the leader was told of the log. Errors are those of
+// AppendAsFollower.
+func (f *follower) inheritTxns(epoch int32, told fetcher.Position, txns []protocol.OpenTxn) error {
+	if len(txns) == 0 {
+		return nil
+	}
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
+	if err != nil || !stillEnds(log, told) {
+		return err
+	}
+	open := make([]storage.ProducerState, len(txns))
+	for i, t := range txns {
+		open[i] = storage.ProducerState{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CurrentTxnStartOffset: t.FirstOffset}
+	}
+	return log.InheritTxns(open)
+}
+
+// restart restarts a follower's log. It does nothing if the log has changed since the
+// leader was told of it, see stillEnds.
+func (f *follower) restart(epoch int32, told fetcher.Position, t truncation) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
+	if err != nil || !stillEnds(log, told) {
+		return err
+	}
+	return f.watermarks.truncateLog(log, t)
 }

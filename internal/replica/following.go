@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,18 +18,20 @@ import (
 // A following is the [fetcher.Sink] of a replica that follows in one leader epoch. What to do with
 // a response is up to state.Partition.
 type following struct {
-	p      *Partition
-	epoch  int32
-	source *leaderSource
-	status *followStatus
-	// verified says that the log is known to be a prefix of the leader's, see Partition.admit.
+	follower *follower
+	epoch    int32
+	source   *leaderSource
+	status   *followStatus
+	// verified says that the log is known to be a prefix of the leader's, see follower.admit.
 	verified bool
 	// failingSince is the time of the first error since the last success; zero if there was none.
 	failingSince time.Time
 }
 
 // Position implements [fetcher.Sink].
-func (g *following) Position() (fetcher.Position, bool) { return g.p.position(g.epoch, g.verified) }
+func (g *following) Position() (fetcher.Position, bool) {
+	return g.follower.position(g.epoch, g.verified)
+}
 
 // Handle implements [fetcher.Sink].
 func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
@@ -39,11 +42,11 @@ func (g *following) Handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 // response that has settled all but the records, see [Feed]. So it needs no check but that such a
 // response was admitted.
 func (g *following) HandleSteady(ctx context.Context, told fetcher.Position, sp *protocol.SteadyPartition) fetcher.Next {
-	if !g.verified || g.p.LogEndOffset() != told.Offset {
+	if !g.verified || g.follower.LogEndOffset() != told.Offset {
 		return g.report(g.after(errFetchAgain))
 	}
 	g.received(len(sp.Records), sp.SyncTo)
-	err := g.p.appendAsFollower(&g.source.group, g.epoch, sp.Records, sp.HighWatermark, sp.LogStartOffset)
+	err := g.follower.appendAsFollower(&g.source.group, g.epoch, sp.Records, sp.HighWatermark, sp.LogStartOffset)
 	if err != nil {
 		return g.report(g.after(g.requestVerification(ctx, told.Offset, len(sp.Records), err)))
 	}
@@ -63,20 +66,20 @@ func (g *following) report(next fetcher.Next) fetcher.Next {
 func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition, syncTo int64) fetcher.Next {
 	g.received(len(rp.RecordBatches), syncTo)
 	err := kerr.ErrorForCode(rp.ErrorCode)
-	action := g.p.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0)
-	if g.p.probing.Load() && action != state.Rest && action != state.Stop {
+	action := g.follower.next(g.epoch, err, rp.DivergingEpoch.EndOffset >= 0)
+	if g.follower.probing.Load() && action != state.Rest && action != state.Stop {
 		return g.after(g.endProbe(ctx, rp))
 	}
 	switch action {
 	case state.Append:
-		if err = g.p.appendFetched(g, told, rp); err != nil {
+		if err = g.follower.appendFetched(g, told, rp); err != nil {
 			err = g.requestVerification(ctx, told.Offset, len(rp.RecordBatches), err)
 		}
 		if err == nil {
 			return g.appended(len(rp.RecordBatches), rp.HighWatermark, syncTo)
 		}
 	case state.Truncate:
-		err = g.p.truncate(g.epoch, told, EpochEnd{Epoch: rp.DivergingEpoch.Epoch, Offset: rp.DivergingEpoch.EndOffset}, rp.LogStartOffset)
+		err = g.follower.truncate(g.epoch, told, EpochEnd{Epoch: rp.DivergingEpoch.Epoch, Offset: rp.DivergingEpoch.EndOffset}, rp.LogStartOffset)
 	case state.Realign:
 		err = g.realign(ctx, told)
 	case state.StartBehind:
@@ -96,7 +99,7 @@ func (g *following) handle(ctx context.Context, told fetcher.Position, rp *kmsg.
 func (g *following) received(bytes int, syncTo int64) {
 	f := g.source
 	f.bytes += bytes
-	if syncTo == 0 && bytes > 0 && g.p.config.Load().syncsEachBatch() {
+	if syncTo == 0 && bytes > 0 && g.follower.config.Load().syncsEachBatch() {
 		f.flushing = append(f.flushing, g)
 	}
 }
@@ -105,15 +108,15 @@ func (g *following) received(bytes int, syncTo int64) {
 // The leader waits until the log is durable up to syncTo, unless that is 0.
 func (g *following) appended(bytes int, hw, syncTo int64) (next fetcher.Next) {
 	f := g.source
-	if log := g.p.view.Load().log; syncTo > 0 && log != nil {
+	if log := g.follower.view.Load().log; syncTo > 0 && log != nil {
 		f.group.SyncTo(log, syncTo)
-		f.syncing = append(f.syncing, awaitedSync{g.p, log, syncTo})
+		f.syncing = append(f.syncing, awaitedSync{g.follower, log, syncTo})
 	}
 	if g.failingSince = (time.Time{}); bytes > 0 {
-		f.appended = append(f.appended, g.p)
+		f.appended = append(f.appended, g.follower)
 		next = g.throttle(bytes, hw)
 	}
-	to := f.kind.next(g.p.LogEndOffset() < hw, f.rates.add(g.p.topicID, bytes, f.group.Now()))
+	to := f.kind.next(g.follower.LogEndOffset() < hw, f.rates.add(g.follower.topicID, bytes, f.group.Now()))
 	if to != f.kind && next.Hold == nil {
 		f.rerouted = append(f.rerouted, reroute{g, to})
 	}
@@ -123,14 +126,14 @@ func (g *following) appended(bytes int, hw, syncTo int64) (next fetcher.Next) {
 // throttle counts bytes that were fetched from a leader with the high watermark hw, and holds the
 // replica back for as long as a throttle wants.
 func (g *following) throttle(bytes int, hw int64) (next fetcher.Next) {
-	t := g.p.throttleAt(hw)
+	t := g.follower.throttleAt(hw)
 	if t == nil {
 		return next
 	}
 	now := time.Now()
 	if t.Add(bytes, now); holdFor(t, now) > 0 {
 		next.Hold = func(now time.Time) time.Duration {
-			if t := g.p.throttleAt(hw); t != nil {
+			if t := g.follower.throttleAt(hw); t != nil {
 				return holdFor(t, now)
 			}
 			return 0
@@ -153,14 +156,14 @@ func (g *following) after(err error) fetcher.Next {
 	if g.failingSince.IsZero() {
 		g.failingSince = time.Now()
 	}
-	s := g.p.set
+	s := g.follower.set
 	g.source.countError()
 	g.status.failure.Set(err)
 	log := s.logger.Warn
 	if time.Since(g.failingSince) < 2*s.o.Fetch.Backoff {
 		log = s.logger.Debug // the leader may not know yet that it leads
 	}
-	log("following a leader", "topic", g.p.topic, "partition", g.p.id, "leader", g.source.leader, "leaderEpoch", g.epoch, "error", err)
+	log("following a leader", "topic", g.follower.topic, "partition", g.follower.id, "leader", g.source.leader, "leaderEpoch", g.epoch, "error", err)
 	return fetcher.Next{Retry: true}
 }
 
@@ -185,10 +188,28 @@ func (g *following) realign(ctx context.Context, told fetcher.Position) error {
 	if err != nil {
 		return err
 	}
-	return g.p.realign(g.epoch, told, start.Offset, end.Offset)
+	return g.follower.realign(g.epoch, told, start.Offset, end.Offset)
 }
 
-// listOffset asks the leader for an end of its log.
+// listOffset requests the offset of a timestamp from the leader.
 func (g *following) listOffset(ctx context.Context, timestamp int64) (FoundOffset, error) {
-	return g.p.askOffset(ctx, g.source.leader, g.source.purpose, g.p.set.nodeID, g.epoch, timestamp)
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = 9, g.follower.set.nodeID
+	if timestamp == EarliestPendingTimestamp {
+		req.Version = 11
+	}
+	topic, partition := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Partition, partition.Timestamp, partition.CurrentLeaderEpoch = g.follower.id, timestamp, g.epoch
+	topic.Topic, topic.Partitions = g.follower.topic, append(topic.Partitions, partition)
+	req.Topics = append(req.Topics, topic)
+	answer, err := g.follower.set.o.Fetch.Call(ctx, g.source.leader, g.source.purpose, req)
+	if err != nil {
+		return nothingFound, err
+	}
+	resp := answer.(*kmsg.ListOffsetsResponse)
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nothingFound, fmt.Errorf("broker %d's response to ListOffsets names %d topics instead of one partition", g.source.leader, len(resp.Topics))
+	}
+	found := resp.Topics[0].Partitions[0]
+	return FoundOffset{found.Offset, found.Timestamp, found.LeaderEpoch}, kerr.ErrorForCode(found.ErrorCode)
 }

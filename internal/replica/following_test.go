@@ -106,8 +106,8 @@ func TestEmptyFollowerWithinTransaction(t *testing.T) {
 		}
 		log := p.view.Load().log
 		past := storage.Past{Producers: producers.Encode(), Epochs: []byte("0\n1\n0 0\n")}
-		f.ok(p.restartFollower(1, fetcher.Position{LastEpoch: log.Epochs().Latest()}, truncation{reason: startMoved, offset: 10, restart: true, past: &past}))
-		c := p.continuation(log, 10, 0)
+		f.ok(p.follower.restart(1, fetcher.Position{LastEpoch: log.Epochs().Latest()}, truncation{reason: startMoved, offset: 10, restart: true, past: &past}))
+		c := p.follower.continuation(log, 10, 0)
 		c.LeaderPurged = 20
 		if got := c.Rebuild(); got != want || log.LocalStart() != 10 {
 			t.Errorf("open transaction %t: the log begins at %d, and the cause of a rebuild is %q; want 10 and %q", isOpen, log.LocalStart(), got, want)

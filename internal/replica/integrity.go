@@ -95,7 +95,7 @@ func (g *following) requestVerification(ctx context.Context, offset int64, bytes
 	if !errors.As(cause, new(*record.CorruptError)) && !errors.As(cause, new(*storage.UnexpectedOffsetError)) {
 		return cause
 	}
-	return errors.Join(cause, g.p.set.repairs.RequestVerification(ctx, g.source.leader, g.p.key(), offset, int32(bytes)))
+	return errors.Join(cause, g.follower.set.repairs.RequestVerification(ctx, g.source.leader, g.follower.key(), offset, int32(bytes)))
 }
 
 // repairView describes the replica for its repair, as of target. hw is its high watermark.

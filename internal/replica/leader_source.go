@@ -38,7 +38,7 @@ type leaderSource struct {
 	group    storage.CommitGroup
 	syncing  []awaitedSync
 	flushing []*following
-	appended []*Partition
+	appended []*follower
 	rerouted []reroute
 
 	syncTimer *time.Timer // of awaitSyncs; nil until it is needed
@@ -46,9 +46,9 @@ type leaderSource struct {
 
 // An awaitedSync is a replica whose leader waits until its log is durable up to an offset.
 type awaitedSync struct {
-	p      *Partition
-	log    *storage.Log
-	offset int64
+	follower *follower
+	log      *storage.Log
+	offset   int64
 }
 
 // isDone reports whether the log is durable as far as it has the records.
@@ -124,22 +124,22 @@ func (f *leaderSource) Handled(ctx context.Context, news <-chan struct{}, revise
 	}
 	for _, s := range f.syncing {
 		if s.log.DurableOffset() < s.offset {
-			s.p.want(s.offset) // the next fetch may leave before that
+			s.follower.want(s.offset) // the next fetch may leave before that
 		}
 	}
 	// With flush.messages=1, a leader that asks for no sync may be Apache Kafka, which takes the
 	// next fetch as the confirmation. All these logs are being synced already, at the same time.
 	for _, g := range f.flushing {
-		if err := g.p.flush(g.epoch); err != nil {
-			revise(g.p.key(), g.after(err))
+		if err := g.follower.flush(g.epoch); err != nil {
+			revise(g.follower.key(), g.after(err))
 		}
 	}
 	for _, r := range f.rerouted {
-		revise(r.following.p.key(), fetcher.Next{Stop: true})
+		revise(r.following.follower.key(), fetcher.Next{Stop: true})
 		f.set.fetchers.reroute(r.following, r.to)
 	}
-	for _, p := range f.appended {
-		p.awaitWriteback()
+	for _, r := range f.appended {
+		r.awaitWriteback()
 	}
 	f.line.Release()
 	f.responses.Add(1)
@@ -174,7 +174,7 @@ func (f *leaderSource) awaitSyncs(ctx context.Context, news <-chan struct{}) {
 	for i := len(pending) - 1; i >= 0; i-- {
 		s := &pending[i]
 		if !s.isDone() {
-			s.p.want(s.offset)
+			s.follower.want(s.offset)
 		}
 		for !s.isDone() {
 			select {

@@ -2,10 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/replica/state"
 )
@@ -181,28 +177,4 @@ func (p *Partition) searchTimestamp(ctx context.Context, v *view, o ListOffsetsO
 		return nothingFound, ErrOffsetNotAvailable
 	}
 	return nothingFound, nil
-}
-
-// askOffset asks another broker for the offset of a timestamp in its replica. as is the id of this
-// one, if it follows, and the leader epoch is one that both know.
-func (p *Partition) askOffset(ctx context.Context, broker int32, purpose string, as, epoch int32, timestamp int64) (FoundOffset, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 9, as
-	if timestamp == EarliestPendingTimestamp {
-		req.Version = 11
-	}
-	topic, partition := kmsg.NewListOffsetsRequestTopic(), kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Partition, partition.Timestamp, partition.CurrentLeaderEpoch = p.id, timestamp, epoch
-	topic.Topic, topic.Partitions = p.topic, append(topic.Partitions, partition)
-	req.Topics = append(req.Topics, topic)
-	answer, err := p.set.o.Fetch.Call(ctx, broker, purpose, req)
-	if err != nil {
-		return nothingFound, err
-	}
-	resp := answer.(*kmsg.ListOffsetsResponse)
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nothingFound, fmt.Errorf("broker %d's response to ListOffsets names %d topics instead of one partition", broker, len(resp.Topics))
-	}
-	found := resp.Topics[0].Partitions[0]
-	return FoundOffset{found.Offset, found.Timestamp, found.LeaderEpoch}, kerr.ErrorForCode(found.ErrorCode)
 }

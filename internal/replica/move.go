@@ -302,7 +302,7 @@ func (m *move) swap(ctx context.Context, files *storage.Move) error {
 		defer func() { _ = p.moveTo(back, "") }() // it fails only for a replica that is gone
 	}
 	if p.settled(target) { // else the directory's worker has been asked to do the rest
-		p.set.fetchers.follow(p)
+		p.set.fetchers.follow(&p.follower)
 	}
 	return err
 }

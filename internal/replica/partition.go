@@ -19,6 +19,7 @@ type Partition struct {
 	partitionCore
 	watermarks watermarks
 	readers    readers
+	follower   follower
 
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
 	// ISR. Only the goroutine that applies the metadata uses it.
@@ -35,13 +36,8 @@ type Partition struct {
 	opened  atomic.Bool // bounds has valid offsets
 	// placed is the integrity of the replica until its log is open. It does not change.
 	placed *integrity.State
-	// probing: the follower has yet to compare its log start with its leader's, see mustProbe.
-	probing atomic.Bool
 	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
 	cutIsTiered atomic.Bool
-	// followed is the sink of its fetcher; nil if it has none. It changes under fetchers.mu.
-	followed atomic.Pointer[following]
-	copy     copyState
 }
 
 // Topic returns the topic's name.
@@ -275,7 +271,7 @@ func (p *Partition) synced() {
 	p.mu.Unlock()
 	w.run()
 	if tell {
-		p.set.fetchers.synced(p)
+		p.set.fetchers.synced(&p.follower)
 	}
 }
 

@@ -130,7 +130,7 @@ func TestFollowing(t *testing.T) {
 		b, _ := batch(1, values...)
 		record.SetBaseOffset(b, base)
 		record.SetLeaderEpoch(b, epoch)
-		return p.appendAsFollower(nil, epoch, b, base, 0)
+		return p.follower.appendAsFollower(nil, epoch, b, base, 0)
 	}
 	f.ok(send(0, 0, "a"))
 	f.ok(send(0, 1, "b"))
@@ -157,13 +157,13 @@ func TestFollowing(t *testing.T) {
 	// The next leader does not have c.
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 	f.ready(topicA)
-	told, _ := p.position(1, true)
-	f.ok(p.truncate(1, told, state.EpochEnd{Epoch: 0, Offset: 2}, 0))
+	told, _ := p.follower.position(1, true)
+	f.ok(p.follower.truncate(1, told, state.EpochEnd{Epoch: 0, Offset: 2}, 0))
 	if to := p.LogEndOffset(); to != 2 {
 		t.Errorf("truncated to %d, want 2", to)
 	}
 	f.ok(send(1, 2, "d"))
-	f.ok(p.appendAsFollower(nil, 1, nil, 3, 1))
+	f.ok(p.follower.appendAsFollower(nil, 1, nil, 3, 1))
 	if start, hw := p.LogStartOffset(), p.HighWatermark(); start != 1 || hw != 3 {
 		t.Errorf("log start %d, high watermark %d; want the leader's 1 and 3", start, hw)
 	}

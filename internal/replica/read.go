@@ -373,3 +373,23 @@ func (p *Partition) EpochEnd(current, requested int32, anyReplica bool) (EpochEn
 	epoch, offset := v.log.Epochs().End(requested, v.log.End().Offset)
 	return state.EpochEnd{Epoch: epoch, Offset: offset}, nil
 }
+
+// arrivalOf returns when the records that were read for a follower from an offset on had arrived.
+func (v *view) arrivalOf(read *storage.Slice, offset int64) protocol.FetchArrival {
+	if read.Size() == 0 {
+		return protocol.FetchArrival{}
+	}
+	return protocol.FetchArrival(v.log.ArrivalOfSegment(max(offset, read.FirstOffset)))
+}
+
+// txnsBefore returns what the follower of a mirrored partition has to take over, if its log has the
+// offsets from start up to end. See [storage.Producers.TxnsBefore].
+func (v *view) txnsBefore(start, end int64) (txns []protocol.OpenTxn) {
+	if !v.mirrored.IsReadOnly() {
+		return nil
+	}
+	for _, s := range v.log.Producers().TxnsBefore(start, end) {
+		txns = append(txns, protocol.OpenTxn{ProducerID: s.ProducerID, ProducerEpoch: s.ProducerEpoch, FirstOffset: s.CurrentTxnStartOffset})
+	}
+	return txns
+}

@@ -94,7 +94,7 @@ func TestNewLeaderTellsNoLowerEnd(t *testing.T) {
 		defer f.close(false)
 		f.apply(topic(topicA, "a"), partition(topicA, 2, 0, []int32{1, 2}, []int32{1, 2}))
 		b, _ := batch(1000, "x")
-		f.ok(f.ready(topicA).appendAsFollower(nil, 0, b, 0, 0))
+		f.ok(f.ready(topicA).follower.appendAsFollower(nil, 0, b, 0, 0))
 		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 1 }))
 		p, latest := f.ready(topicA), ListOffsetsOptions{Timestamp: LatestTimestamp, LeaderEpoch: -1}
 		f.fetchSynced(p, 1, 0)

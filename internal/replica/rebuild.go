@@ -18,15 +18,6 @@ import (
 // continued for these reasons, and has them copy the leader's log from its start.
 // [state.Continuation.Rebuild] decides; docs/explain/compaction.md has the whole picture.
 
-// A copyState is what a follower remembers of its leader's responses. Partition.following guards
-// it. A restart forgets it, so a copy that depends on a lease starts over.
-type copyState struct {
-	lease uint64 // under which the last records were fetched; 0 for none
-	// purged is the offset below which the leader has removed tombstones and markers, as it last
-	// said.
-	purged int64
-}
-
 // errFetchAgain says that the records of a response are of no use, and the next fetch follows after
 // a pause.
 var errFetchAgain = errors.New("the response does not continue the log")
@@ -54,15 +45,15 @@ func (p *Partition) readLeased(v *view, o *ReadOptions, follower int32) (ReadRes
 
 // continuation describes a follower's log that is to be continued at offset, for a leader whose log
 // starts at leaderStart.
-func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) state.Continuation {
+func (f *follower) continuation(log *storage.Log, offset, leaderStart int64) state.Continuation {
 	c := state.Continuation{
-		Offset: offset, LogStart: log.StartOffset(), HighWatermark: p.HighWatermark(), LeaderStart: leaderStart,
-		Electable: p.electable(p.set.nodeID),
+		Offset: offset, LogStart: log.StartOffset(), HighWatermark: f.watermarks.high(), LeaderStart: leaderStart,
+		Electable: f.electable(f.set.nodeID),
 	}
 	empty := log.LocalStart() == log.End().Offset
 	switch {
 	case empty && log.Remote().MayHaveCopies(): // it has just started after remote storage, and would again
-	case p.view.Load().mirrored.IsReadOnly():
+	case f.view.Load().mirrored.IsReadOnly():
 		// The mark may lie beyond the leader's log too, and any leader gets the same records from
 		// the source. A follower at the high watermark may be joining the ISR by this very fetch.
 	default:
@@ -78,15 +69,15 @@ func (p *Partition) continuation(log *storage.Log, offset, leaderStart int64) st
 // admit decides whether a follower may append the records of a response, and prepares its log for
 // them. It returns errFetchAgain if not; it may have emptied the log then. Other errors are those
 // of appendAsFollower.
-func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64, leader protocol.FetchCompaction) error {
-	p.following <- struct{}{}
-	defer func() { <-p.following }()
-	log, err := p.follower(g.epoch)
+func (f *follower) admit(g *following, told fetcher.Position, leaderStart int64, leader protocol.FetchCompaction) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(g.epoch)
 	if err != nil {
 		return err
 	}
 	end, own := log.End().Offset, log.Compaction().Marks()
-	p.copy.purged = leader.Purged
+	f.purged = leader.Purged
 	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) { // the usual case
 		g.admitted(log, leader.Lease)
 		return nil
@@ -94,12 +85,12 @@ func (p *Partition) admit(g *following, told fetcher.Position, leaderStart int64
 	if !stillEnds(log, told) || end < leader.Purged && leader.Lease == 0 {
 		return errFetchAgain
 	}
-	c := p.continuation(log, end, leaderStart)
+	c := f.continuation(log, end, leaderStart)
 	c.Verified = g.verified || told.LastEpoch == g.epoch
-	c.Leased = leader.Lease != 0 && leader.Lease == p.copy.lease
+	c.Leased = leader.Lease != 0 && leader.Lease == f.lease
 	c.LeaderPurged, c.LeaderCounts = leader.Purged, leader.Electable
 	if cause := c.Rebuild(); cause != "" {
-		if err := p.rebuild(log, leaderStart, cause); err != nil {
+		if err := f.rebuild(log, leaderStart, cause); err != nil {
 			return err
 		}
 		return errFetchAgain
@@ -123,7 +114,7 @@ func (g *following) admitted(log *storage.Log, lease uint64) {
 	if !g.verified {
 		log.EndDoubt()
 	}
-	g.p.copy.lease, g.verified = lease, true
+	g.follower.lease, g.verified = lease, true
 }
 
 // keptUnverified returns the offset up to which a follower may report a log as durable that its
@@ -138,47 +129,47 @@ func keptUnverified(log *storage.Log) int64 {
 }
 
 // rebuild empties a follower's log, and starts it at the leader's log start offset. The caller
-// holds p.following.
-func (p *Partition) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
-	p.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", p.topic, "partition", p.id,
+// holds f.following.
+func (f *follower) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
+	f.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", f.topic, "partition", f.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
-	p.copy.lease = 0
-	return p.watermarks.truncateLog(log, truncation{reason: copyAgain, offset: max(leaderStart, 0), restart: true})
+	f.lease = 0
+	return f.watermarks.truncateLog(log, truncation{reason: copyAgain, offset: max(leaderStart, 0), restart: true})
 }
 
 // missesMarker reports whether a follower that starts at offset with the producer state of past may
 // never get the marker of a transaction that is open there.
-func (p *Partition) missesMarker(past storage.Past, offset int64) bool {
-	p.following <- struct{}{}
-	purged := p.copy.purged
-	<-p.following
+func (f *follower) missesMarker(past storage.Past, offset int64) bool {
+	f.following <- struct{}{}
+	purged := f.purged
+	<-f.following
 	open, err := producerstate.OldestOpenTxn(past.Producers)
 	return err == nil && open < offset && offset < purged
 }
 
 // appendFetched appends the records of a leader's response, unless the log cannot be continued. See
 // admit for the errors.
-func (p *Partition) appendFetched(g *following, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition) error {
+func (f *follower) appendFetched(g *following, told fetcher.Position, rp *kmsg.FetchResponseTopicPartition) error {
 	leader := protocol.CompactionOf(rp)
-	if err := p.admit(g, told, rp.LogStartOffset, leader); err != nil {
+	if err := f.admit(g, told, rp.LogStartOffset, leader); err != nil {
 		return err
 	}
-	if err := p.inheritTxns(g.epoch, told, protocol.OpenTxnsOf(rp)); err != nil {
+	if err := f.inheritTxns(g.epoch, told, protocol.OpenTxnsOf(rp)); err != nil {
 		return err
 	}
-	if err := p.appendAsFollower(&g.source.group, g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
+	if err := f.appendAsFollower(&g.source.group, g.epoch, rp.RecordBatches, rp.HighWatermark, rp.LogStartOffset); err != nil {
 		return err
 	}
-	if err := p.inheritArrival(g.epoch, protocol.ArrivalOf(rp)); err != nil {
+	if err := f.inheritArrival(g.epoch, protocol.ArrivalOf(rp)); err != nil {
 		return err
 	}
-	if leader.Present || !p.config.Load().Log.CleanupCompact {
+	if leader.Present || !f.config.Load().Log.CleanupCompact {
 		return nil
 	}
 	if _, found := record.FindGap(rp.RecordBatches, told.Offset); !found {
 		return nil
 	}
-	log, err := p.follower(g.epoch)
+	log, err := f.logIn(g.epoch)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func TestAnswerOfReplacedLeader(t *testing.T) {
 			follower := newFixture(t, vfs.NewMem(), nil, "/d")
 			follower.apply(topic(topicA, "a"), partition(topicA, 2, 1, []int32{1, 2}, []int32{1, 2}))
 			p := follower.ready(topicA)
-			follower.ok(p.appendAsFollower(nil, 1, sent, 0, 0))
+			follower.ok(p.follower.appendAsFollower(nil, 1, sent, 0, 0))
 			if end := p.LogEndOffset(); end != 1 {
 				t.Errorf("the follower's log ends at %d, want 1: what comes next is of another leader", end)
 			}
@@ -48,13 +48,13 @@ func sendWhileReplaced(t *testing.T, epoch int32) []byte {
 
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = 2 }))
 	f.ready(topicA)
-	told, _ := p.position(2, true)
-	f.ok(p.truncate(2, told, state.EpochEnd{Epoch: 0, Offset: 0}, 0))
+	told, _ := p.follower.position(2, true)
+	f.ok(p.follower.truncate(2, told, state.EpochEnd{Epoch: 0, Offset: 0}, 0))
 	for offset, value := range []string{"new 0", "new 1"} {
 		b, _ := batch(1000, value)
 		record.SetBaseOffset(b, int64(offset))
 		record.SetLeaderEpoch(b, epoch)
-		f.ok(p.appendAsFollower(nil, 2, b, 0, 0))
+		f.ok(p.follower.appendAsFollower(nil, 2, b, 0, 0))
 	}
 	_, err = answer.Slice.SendRange(&sent, half, half)
 	f.ok(err)

@@ -363,7 +363,7 @@ func (s *Set) remove(p *Partition, err error) {
 		d.count.Add(-1)
 		d.delete(p)
 	})
-	s.fetchers.leave(p)
+	s.fetchers.leave(&p.follower)
 }
 
 func (s *Set) changeTopic(c metadata.TopicChange, img *metadata.Image, first bool) {

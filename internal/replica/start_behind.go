@@ -24,7 +24,7 @@ func (g *following) startBehind(ctx context.Context, told fetcher.Position, reas
 			err := g.takeUp(ctx, told, reason)
 			if err == nil {
 				// The leader epoch may have changed by now. Only the worker knows the latest.
-				g.p.dir.Load().do(func() { f.set.fetchers.follow(g.p) })
+				g.follower.dir.Load().do(func() { f.set.fetchers.follow(g.follower) })
 				return
 			}
 			if isOver(err) {
@@ -32,7 +32,7 @@ func (g *following) startBehind(ctx context.Context, told fetcher.Position, reas
 			}
 			f.countError()
 			g.status.failure.Set(err)
-			f.set.logger.Warn("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "leader", f.leader, "error", err)
+			f.set.logger.Warn("rebuilding a follower's log from remote storage", "topic", g.follower.topic, "partition", g.follower.id, "leader", f.leader, "error", err)
 			if backoff.Wait(ctx) != nil {
 				return
 			}
@@ -44,7 +44,7 @@ func (g *following) startBehind(ctx context.Context, told fetcher.Position, reas
 // Source: Kafka's TierStateMachine.
 func (g *following) takeUp(ctx context.Context, told fetcher.Position, reason truncationReason) error {
 	f := g.source
-	log, err := g.p.follower(g.epoch)
+	log, err := g.follower.logIn(g.epoch)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (g *following) takeUp(ctx context.Context, told fetcher.Position, reason tr
 	}
 	withoutPast := truncation{reason: reason, offset: here.Offset, restart: true}
 	if here.Offset <= start.Offset { // nothing is in remote storage only, by now
-		return g.p.restartFollower(g.epoch, told, withoutPast)
+		return g.follower.restart(g.epoch, told, withoutPast)
 	}
 	epoch, err := g.epochBefore(ctx, here)
 	if err != nil {
@@ -74,17 +74,17 @@ func (g *following) takeUp(ctx context.Context, told fetcher.Position, reason tr
 	}
 	past, next, err := f.set.o.Remote.Past(ctx, log, here.Offset-1, epoch)
 	if err == nil && past.Epochs == nil {
-		return g.p.restartFollower(g.epoch, told, withoutPast)
+		return g.follower.restart(g.epoch, told, withoutPast)
 	}
-	if err == nil && g.p.missesMarker(past, next) {
+	if err == nil && g.follower.missesMarker(past, next) {
 		past, next, err = g.pastAtRemoteEnd(ctx, log)
 	}
 	if err != nil {
 		return err
 	}
 	past.Start = start.Offset
-	f.set.logger.Info("rebuilding a follower's log from remote storage", "topic", g.p.topic, "partition", g.p.id, "offset", next, "logStartOffset", past.Start)
-	return g.p.restartFollower(g.epoch, told, truncation{reason: reason, offset: next, restart: true, past: &past})
+	f.set.logger.Info("rebuilding a follower's log from remote storage", "topic", g.follower.topic, "partition", g.follower.id, "offset", next, "logStartOffset", past.Start)
+	return g.follower.restart(g.epoch, told, truncation{reason: reason, offset: next, restart: true, past: &past})
 }
 
 // pastAtRemoteEnd returns what remote storage knows as of its end, and that offset. Compaction
@@ -96,7 +96,7 @@ func (g *following) pastAtRemoteEnd(ctx context.Context, log *storage.Log) (past
 		return past, 0, err
 	}
 	if last.Offset >= 0 { // else the leader has yet to learn what is there
-		if past, next, err = f.set.o.Remote.Past(ctx, log, last.Offset, last.LeaderEpoch); err != nil || !g.p.missesMarker(past, next) {
+		if past, next, err = f.set.o.Remote.Past(ctx, log, last.Offset, last.LeaderEpoch); err != nil || !g.follower.missesMarker(past, next) {
 			return past, next, err
 		}
 	}
@@ -113,8 +113,8 @@ func (g *following) epochBefore(ctx context.Context, found FoundOffset) (int32, 
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.Version, req.ReplicaID = 4, f.set.nodeID
 	topic, partition := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	partition.Partition, partition.CurrentLeaderEpoch, partition.LeaderEpoch = g.p.id, g.epoch, found.LeaderEpoch-1
-	topic.Topic, topic.Partitions = g.p.topic, append(topic.Partitions, partition)
+	partition.Partition, partition.CurrentLeaderEpoch, partition.LeaderEpoch = g.follower.id, g.epoch, found.LeaderEpoch-1
+	topic.Topic, topic.Partitions = g.follower.topic, append(topic.Partitions, partition)
 	req.Topics = append(req.Topics, topic)
 	answer, err := f.set.o.Fetch.Call(ctx, f.leader, f.purpose, req)
 	if err != nil {
@@ -132,16 +132,4 @@ func (g *following) epochBefore(ctx context.Context, found FoundOffset) (int32, 
 		return end.LeaderEpoch, nil
 	}
 	return found.LeaderEpoch, nil
-}
-
-// restartFollower restarts a follower's log. It does nothing if the log has changed since the
-// leader was told of it, see stillEnds.
-func (p *Partition) restartFollower(epoch int32, told fetcher.Position, t truncation) error {
-	p.following <- struct{}{}
-	defer func() { <-p.following }()
-	log, err := p.follower(epoch)
-	if err != nil || !stillEnds(log, told) {
-		return err
-	}
-	return p.watermarks.truncateLog(log, t)
 }

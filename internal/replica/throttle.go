@@ -37,15 +37,15 @@ func (p *Partition) throttledTo(follower int32) bool {
 
 // throttleAt returns what throttles this follower, whose leader has the high watermark hw; nil if
 // nothing does.
-func (p *Partition) throttleAt(hw int64) *ratelimit.Limiter {
-	if p.LogEndOffset() >= hw {
+func (f *follower) throttleAt(hw int64) *ratelimit.Limiter {
+	if f.LogEndOffset() >= hw {
 		return nil
 	}
-	if named := p.config.Load().FollowerThrottled; named != nil && named(p.id, p.set.nodeID) {
-		return p.set.fetching
+	if named := f.config.Load().FollowerThrottled; named != nil && named(f.id, f.set.nodeID) {
+		return f.set.fetching
 	}
-	if c := p.set.copies.Load(); c != nil && c.partitions[p.key()] && time.Now().Before(c.until) {
-		return p.set.copying
+	if c := f.set.copies.Load(); c != nil && c.partitions[f.key()] && time.Now().Before(c.until) {
+		return f.set.copying
 	}
 	return nil
 }

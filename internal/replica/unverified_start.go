@@ -1,6 +1,13 @@
 package replica
 
-import "ottla/internal/storage"
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/storage"
+)
 
 // A log start offset that one disk asserts without a checksum hides records from clients, and does
 // no more: see [storage.Log.ReadableStart]. The replicas settle it through their fetches, which
@@ -23,17 +30,17 @@ func (p *Partition) confirmStart(log *storage.Log, followerStart int64) error {
 }
 
 // followStart takes over the log start offset of a fetch response. The following slot is held.
-func (p *Partition) followStart(log *storage.Log, leaderStart, leaderHW int64) error {
+func (f *follower) followStart(log *storage.Log, leaderStart, leaderHW int64) error {
 	if leaderStart > log.VerifiedStart() && leaderStart <= log.End().Offset {
 		if _, err := log.DeleteRecordsBefore(leaderStart); err != nil {
 			return err
 		}
-		p.watermarks.publishStable()
+		f.watermarks.publishStable()
 	}
 	// Below its high watermark only can the leader have confirmed the start.
 	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.Remote().IsTiered() {
-		p.set.logger.Warn("the leader does not confirm this replica's unverified log start offset, using the leader's",
-			"topic", p.topic, "partition", p.id, "checkpoint", claimed, "leaderLogStartOffset", leaderStart)
+		f.set.logger.Warn("the leader does not confirm this replica's unverified log start offset, using the leader's",
+			"topic", f.topic, "partition", f.id, "checkpoint", claimed, "leaderLogStartOffset", leaderStart)
 		log.RejectUnverifiedStart()
 	}
 	return nil
@@ -52,5 +59,53 @@ func (v *view) hidden(o *ReadOptions) error {
 	if start := v.startFor(o.keepsCopy()); o.Offset < start {
 		return &storage.OffsetOutOfRangeError{Offset: o.Offset, Start: start, End: v.log.End().Offset}
 	}
+	return nil
+}
+
+// A leader cannot compare its log with one that has neither records nor a leader epoch. Without
+// durable acks, or in an earlier release, a power failure may have kept a trim on one replica and
+// taken the trimmed records on all. The leader has then given their offsets to other records, which
+// that replica's log start would delete.
+//
+// So such a follower first probes: it fetches from offset 0, which claims nothing, and learns the
+// leader's log start offset. Mostly that is its own, as in a topic whose records have all expired.
+
+// mustProbe reports whether a replica begins the leader epoch of target with a probe. A member of a
+// leader recovery does not: nothing was committed without it, and the partition may depend on its
+// log end. Neither does a tiered log, whose start is the same for all replicas.
+func (f *follower) mustProbe(log *storage.Log, target *metadata.Partition) bool {
+	start := log.StartOffset()
+	return start > 0 && start == log.End().Offset && log.Epochs().Latest() == storage.UnknownEpoch && !log.Remote().IsTiered() &&
+		!f.isMember(target)
+}
+
+// endProbe handles the response to a probe. It returns errFetchAgain if that has succeeded.
+func (g *following) endProbe(ctx context.Context, rp *kmsg.FetchResponseTopicPartition) (err error) {
+	start := FoundOffset{Offset: rp.LogStartOffset}
+	if start.Offset < 0 { // Apache Kafka sends none with OFFSET_OUT_OF_RANGE
+		if start, err = g.listOffset(ctx, EarliestTimestamp); err != nil {
+			return err
+		}
+	}
+	if err := g.follower.resetEmptyLog(g.epoch, start.Offset); err != nil {
+		return err
+	}
+	return errFetchAgain
+}
+
+// resetEmptyLog ends a probe. The log starts again at the leader's log start if that is lower.
+func (f *follower) resetEmptyLog(epoch int32, leaderStart int64) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
+	if err != nil || !f.probing.Load() {
+		return err
+	}
+	if 0 <= leaderStart && leaderStart < log.StartOffset() {
+		if err := f.watermarks.truncateLog(log, truncation{reason: startMoved, offset: leaderStart, restart: true}); err != nil {
+			return err
+		}
+	}
+	f.probing.Store(false)
 	return nil
 }

@@ -52,10 +52,10 @@ func TestLeaderSpreadsUnverifiedStartOnlyIfAFollowerAgrees(t *testing.T) {
 func TestLeaderSettlesAFollowersUnverifiedStart(t *testing.T) {
 	for _, leaderStart := range []int64{2, 7} {
 		p, log := withUnverifiedStart(t, 2)
-		if from, _ := p.position(1, true); from.LogStart != 7 {
+		if from, _ := p.follower.position(1, true); from.LogStart != 7 {
 			t.Errorf("the follower reports %d", from.LogStart)
 		}
-		if err := p.appendAsFollower(nil, 1, nil, 10, leaderStart); err != nil || p.LogStartOffset() != leaderStart || log.VerifiedStart() != leaderStart {
+		if err := p.follower.appendAsFollower(nil, 1, nil, 10, leaderStart); err != nil || p.LogStartOffset() != leaderStart || log.VerifiedStart() != leaderStart {
 			t.Errorf("the leader starts at %d, the follower at %d, verified %d; %v", leaderStart, p.LogStartOffset(), log.VerifiedStart(), err)
 		}
 	}

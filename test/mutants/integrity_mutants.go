@@ -48,7 +48,7 @@ var integrityMutants = []mutant{
 		name: "a trim of records that are not durable deletes their successors", file: "internal/replica/delete_records.go",
 		old:    "awaited <= v.log.End().Offset {",
 		new:    "awaited <= v.log.End().Offset { return awaited, nil } else if false {",
-		also:   &mutant{file: "internal/replica/empty_log.go", old: "return start > 0 &&", new: "return false &&"},
+		also:   &mutant{file: "internal/replica/unverified_start.go", old: "return start > 0 &&", new: "return false &&"},
 		script: "trim-before-power-failure.txt",
 	},
 	{

@@ -420,7 +420,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "one fetcher serves the replicas of all log directories", file: "internal/replica/fetchers.go",
-		old:  "lane{v.leader, p.dir.Load(),",
+		old:  "lane{v.leader, r.dir.Load(),",
 		new:  "lane{v.leader, f.set.placement.dirs[0],",
 		test: "TestLogDirectoriesFetchApart",
 	},

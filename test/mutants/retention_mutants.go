@@ -3,7 +3,7 @@ package main
 // retentionMutants are as scriptMutants, for what retention and compaction must keep.
 var retentionMutants = []mutant{
 	{
-		name: "a new replica begins the retention anew", file: "internal/replica/arrival.go",
+		name: "a new replica begins the retention anew", file: "internal/replica/follower.go",
 		old:    "if leader.End <= 0 {",
 		new:    "if true {",
 		script: "backfill-outlasts-moves.txt",

@@ -182,9 +182,9 @@ var scriptMutants = []mutant{
 		script: "lone-tiered-replica-loses-marker.txt",
 	},
 	{
-		name: "a replaced fetcher empties the log", file: "internal/replica/start_behind.go",
-		old:    "err != nil || !stillEnds(log, told) {",
-		new:    "err != nil || !stillEnds(log, told) && false {",
+		name: "a replaced fetcher empties the log", file: "internal/replica/follower.go",
+		old:    "!stillEnds(log, told) {\n\t\treturn err\n\t}\n\treturn f.watermarks.truncateLog(log, t)",
+		new:    "!stillEnds(log, told) && false {\n\t\treturn err\n\t}\n\treturn f.watermarks.truncateLog(log, t)",
 		script: "move-while-starting-behind.txt",
 	},
 	{

@@ -47,7 +47,7 @@ RULE(ElectableKeepsCopy, "replica/state.Continuation.Rebuild")
 // A log that ends below its mark Compacted counts as unsynced until this leader has continued it.
 RULE(UnsyncedBelowMark, "replica.keptUnverified")
 // An electable follower lowers such a mark, which would discard its log later.
-RULE(ElectableLowersMark, "replica.Partition.admit")
+RULE(ElectableLowersMark, "replica.follower.admit")
 
 #define VALUE 0
 #define TOMBSTONE 2

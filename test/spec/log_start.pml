@@ -30,10 +30,10 @@ RULE(UncheckedIsDiscarded, "replica/state.Continuation.Rebuild")
 CHECK(old_start, "-DEPOCHS=2 -DOLD_START=1 -DBAD_START=0")
 // A follower that is not a member, with an empty log and no epoch, begins a leader epoch with a
 // probe from offset 0. It starts again at the leader's log start if that is lower.
-RULE(EmptyLogIsReset, "replica.Partition.resetEmptyLog")
+RULE(EmptyLogIsReset, "replica.follower.resetEmptyLog")
 // The replica with that start is not a member, and does not join by its probe. A member does not
 // probe in the next epoch.
-ASSUME(OldStartOnOutsider, "replica.Partition.mustProbe")
+ASSUME(OldStartOnOutsider, "replica.follower.mustProbe")
 
 CHECK(bad_start, "-DEPOCHS=2 -DOLD_START=0 -DBAD_START=1")
 // A start that no checksum covers hides records, and deletes none.
@@ -43,7 +43,7 @@ RULE(OnlyVerifiedIsSent, "storage.Log.VerifiedStart")
 // The leader deletes only as far as two disks agree.
 RULE(TwoDisksConfirm, "replica.Partition.confirmStart")
 // A follower's claim does not pass for the log start that UncheckedStaysOut waits for.
-ASSUME(ClaimIsNotChecked, "replica.Partition.position")
+ASSUME(ClaimIsNotChecked, "replica.follower.position")
 
 #define RECORDS 2
 #include "include/log.pml"
