@@ -22,12 +22,11 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	p.watermarks = watermarks{partitionCore: core, readers: &p.readers}
 	p.readers = readers{partitionCore: core, watermarks: &p.watermarks}
 	p.follower = follower{partitionCore: core, watermarks: &p.watermarks}
+	p.progress.init(p)
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
 	p.mu.ready = make(chan struct{})
-	p.eligible = p.mayJoinLocked
-	p.timed = func() { s.evictor.post(func(n *evictorNews) { n.timing = append(n.timing, p) }) }
 	if invariant.Enabled() {
 		p.mu.CheckOnUnlock(newChecker(p).check)
 	}
@@ -49,7 +48,7 @@ func (p *Partition) follow(target *metadata.Partition) {
 		p.stepLocked(target, &w)
 		p.mu.Unlock()
 		w.run()
-		p.recheck() // a proposal that the change has overtaken is made again
+		p.progress.recheck() // a proposal that the change has overtaken is made again
 		return
 	}
 	if p.mu.ready == nil {
@@ -72,8 +71,8 @@ func (p *Partition) follow(target *metadata.Partition) {
 
 // stepLocked brings the state to target, whose log work is done, and shows it.
 func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
-	p.followLineageLocked(target, w)
-	env := p.env()
+	p.progress.followLineageLocked(target, w)
+	env := p.progress.env()
 	was, wasLeader := p.mu.state.Registration(), p.mu.state.Role() == state.Leader
 	synced := p.mu.log.DurableOffset() // before the end, as it may move meanwhile
 	p.mu.state.Become(p.registration(target), p.mu.log.End().Offset, synced, &env)
@@ -82,7 +81,7 @@ func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 		p.mu.since = target.LeaderEpoch
 		p.readers.beginLocked(p.mu.state.EpochStart())
 	}
-	p.countISRLocked(was)
+	p.progress.countISRLocked(was)
 	if p.set.leaving.Load() {
 		p.stopTakingLocked()
 	}
@@ -370,7 +369,7 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 	if now.Leader == p.set.nodeID && now.LeaderRecoveryState == metadata.Recovering && p.set.o.Recovered != nil {
 		p.set.o.Recovered(p.topicID, p.id, now)
 	}
-	p.recheck() // a new leader may have to release the ELR
+	p.progress.recheck() // a new leader may have to release the ELR
 	if len(log.Integrity().Ranges) > 0 {
 		p.wakeRepair()
 	}
@@ -436,7 +435,7 @@ func (p *Partition) configure(c *Config) {
 	}
 	p.mu.Unlock()
 	w.run()
-	p.recheck()
+	p.progress.recheck()
 	p.notifyRemote()
 }
 

@@ -43,13 +43,9 @@ type partitionCore struct {
 		move   *move               // to another log directory; nil if there is none
 		gone   error               // why the replica no longer serves; nil while it does
 		ready  chan struct{}       // closed when state has caught up with target; nil if it has
-		// lineage is that of this leadership, until the metadata has it; nil if it needs none.
-		lineage *metadata.Lineage
 		// leaving is closed when this leadership ends; nil unless the partition is being handed
 		// over, see HandOver.
 		leaving chan struct{}
-		// observed says that the evictor will look at the partition.
-		observed bool
 	}
 }
 

@@ -462,7 +462,7 @@ func TestFetchOfAnOlderLeadership(t *testing.T) {
 					f.apply(messages...)
 					f.ready(topicA)
 				}
-				if _, err := p.fetched(0, state.Fetch{Replica: 2, Offset: 1, SyncedOffset: 1, BrokerEpoch: -1}, true); err == nil {
+				if _, err := p.progress.fetched(0, state.Fetch{Replica: 2, Offset: 1, SyncedOffset: 1, BrokerEpoch: -1}, true); err == nil {
 					t.Error("the fetch counts")
 				}
 				synctest.Wait()

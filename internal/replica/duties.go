@@ -30,7 +30,7 @@ func (s *Set) Due(txnTimeout time.Duration) (due []duty.Work) {
 		}
 		add(p.repairDue(v))
 		if v.role == state.Leader {
-			add(p.commitDue(v))
+			add(p.progress.commitDue(v))
 			add(p.transactionDue(v, txnTimeout))
 		} else {
 			add(p.follower.replicationDue())
@@ -51,7 +51,7 @@ var errNotLeadingYet = errors.New("the leader cannot open its log or begin its e
 
 // commitDue returns the commit that a client of a leader waits for. Below min.insync.replicas the
 // leader owes none: it refuses such clients.
-func (p *Partition) commitDue(v *view) (w duty.Work, ok bool) {
+func (p *progress) commitDue(v *view) (w duty.Work, ok bool) {
 	if v.underMinISR || p.watermarks.bounds.Load().durable >= v.log.End().Offset {
 		return w, false
 	}

@@ -30,9 +30,9 @@ type evictor struct {
 
 // evictorNews is what has happened since an evictor's last round.
 type evictorNews struct {
-	timing    []*Partition // whose mu.observed is set
-	full      []int32      // followers that have reported a full disk
-	restarted []int32      // or unregistered
+	timing    []*progress // whose observed is set
+	full      []int32     // followers that have reported a full disk
+	restarted []int32     // or unregistered
 }
 
 func newEvictor(s *Set) *evictor {
@@ -74,7 +74,7 @@ func (e *evictor) run(ctx context.Context) {
 
 // judge runs one round of the detector, which was due at the given time. It also returns the
 // partitions in which an append waits.
-func (e *evictor) judge(due time.Time) (verdict outlier.Eviction, waiting []*Partition) {
+func (e *evictor) judge(due time.Time) (verdict outlier.Eviction, waiting []*progress) {
 	e.mu.Lock()
 	news := e.mu.news
 	e.mu.news = evictorNews{}
@@ -86,7 +86,7 @@ func (e *evictor) judge(due time.Time) (verdict outlier.Eviction, waiting []*Par
 	for _, id := range news.restarted {
 		e.detector.Forget(id)
 	}
-	if waiting = slices.DeleteFunc(news.timing, func(p *Partition) bool { return !p.observe(observed) }); len(waiting) > 0 {
+	if waiting = slices.DeleteFunc(news.timing, func(p *progress) bool { return !p.observe(observed) }); len(waiting) > 0 {
 		e.post(func(n *evictorNews) { n.timing = append(n.timing, waiting...) })
 	}
 	// If the round is overdue, this process did not run, and fetches may be waiting for it.
@@ -144,22 +144,22 @@ func (s *Set) receivesReplicas(broker int32) bool {
 }
 
 // observeSoonLocked has the evictor look at the partition, if an append is being timed.
-func (p *Partition) observeSoonLocked(w *wakes) {
-	if !p.mu.observed && p.mu.state.IsTiming() {
-		p.mu.observed = true
+func (p *progress) observeSoonLocked(w *wakes) {
+	if !p.observed && p.mu.state.IsTiming() {
+		p.observed = true
 		w.add(p.timed)
 	}
 }
 
 // observe adds the partition's measurements to those of the brokers, and reports whether an append
 // is still being timed.
-func (p *Partition) observe(observed map[int32]outlier.Observation) (timing bool) {
+func (p *progress) observe(observed map[int32]outlier.Observation) (timing bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.observed = false; p.mu.ready == nil && p.mu.gone == nil {
+	if p.observed = false; p.mu.ready == nil && p.mu.gone == nil {
 		env := p.env()
 		p.mu.state.Observe(observed, &env)
-		p.mu.observed = p.mu.state.IsTiming()
+		p.observed = p.mu.state.IsTiming()
 	}
-	return p.mu.observed
+	return p.observed
 }

@@ -143,12 +143,12 @@ func (d *Feed) fetched(round *Round, f *FeedFetch) (syncTo int64, ok bool) {
 		p.mu.Unlock()
 		return 0, false
 	}
-	env := p.envAt(round.now)
+	env := p.progress.envAt(round.now)
 	if !p.mu.state.Knows(&fetch) { // else an append has woken the fetch
-		change, err = p.fetchedLocked(fetch, &env, &round.wakes)
+		change, err = p.progress.fetchedLocked(fetch, &env, &round.wakes)
 	}
 	syncTo = p.mu.state.SyncTo(d.follower, &env)
 	p.mu.Unlock()
-	p.propose(change)
+	p.progress.propose(change)
 	return syncTo, err == nil
 }

@@ -166,11 +166,11 @@ func (c *checker) checkRole(now *snapshot) string {
 		return "no epoch goes back"
 	case leads != (r.Leader == self):
 		return "a replica leads if its registration says so"
-	case !leads && (len(followers) > 0 || m.lineage != nil || m.leaving != nil):
+	case !leads && (len(followers) > 0 || c.p.progress.lineage != nil || m.leaving != nil):
 		return "followers, a lineage and a controlled shutdown end with the leadership"
 	case leads && (len(followers) != len(r.Replicas)-1 || slices.ContainsFunc(followers, isStray)):
 		return "a leader tracks each other replica"
-	case m.lineage != nil && m.lineage.LeaderEpoch != now.leaderEpoch:
+	case c.p.progress.lineage != nil && c.p.progress.lineage.LeaderEpoch != now.leaderEpoch:
 		return "a lineage is of the current leader epoch"
 	case proposed != nil && (proposed.PartitionEpoch != now.partitionEpoch || !slices.Contains(proposed.ISR, self)):
 		return "a proposed ISR is based on the current one, and has the leader"

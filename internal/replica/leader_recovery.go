@@ -27,14 +27,14 @@ type recoveries struct {
 		waiting map[*Partition]struct{} // their partitions have no leader
 		// withdrawing has the replicas that ask to leave the ISR, and in which leader epoch.
 		withdrawing map[*Partition]int32
-		leading     map[*Partition]struct{} // they may wait for their lineage
+		leading     map[*progress]struct{} // they may wait for their lineage
 	}
 }
 
 func newRecoveries() *recoveries {
 	r := &recoveries{began: make(chan struct{}, 1)}
 	r.mu.waiting = map[*Partition]struct{}{}
-	r.mu.withdrawing, r.mu.leading = map[*Partition]int32{}, map[*Partition]struct{}{}
+	r.mu.withdrawing, r.mu.leading = map[*Partition]int32{}, map[*progress]struct{}{}
 	return r
 }
 

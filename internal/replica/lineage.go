@@ -15,12 +15,12 @@ import (
 
 // followLineageLocked decides at the start of a leadership whether it has to wait for its lineage,
 // and ends the wait once target has it. The state is yet to step to target.
-func (p *Partition) followLineageLocked(target *metadata.Partition, w *wakes) {
+func (p *progress) followLineageLocked(target *metadata.Partition, w *wakes) {
 	switch {
 	case target.Leader != p.set.nodeID || target.Lineage.IsOf(target.LeaderEpoch):
-		p.mu.lineage = nil
+		p.lineage = nil
 	case target.LeaderEpoch > p.mu.state.Registration().LeaderEpoch:
-		if p.mu.lineage = p.neededLineageLocked(target); p.mu.lineage == nil {
+		if p.lineage = p.neededLineageLocked(target); p.lineage == nil {
 			return
 		}
 		r := p.set.recoveries
@@ -33,7 +33,7 @@ func (p *Partition) followLineageLocked(target *metadata.Partition, w *wakes) {
 
 // neededLineageLocked returns the lineage of the leadership that begins with target, or nil if its
 // records can be committed without one. A mirror's batches have the epochs of its source.
-func (p *Partition) neededLineageLocked(target *metadata.Partition) *metadata.Lineage {
+func (p *progress) neededLineageLocked(target *metadata.Partition) *metadata.Lineage {
 	hw, end := p.mu.state.HighWatermark(), p.mu.log.End().Offset
 	if hw >= end || len(target.Replicas) == 1 || target.Mirrored.Follows() || !p.set.Image().Supports(protocol.OttlaVersion1) {
 		return nil
@@ -56,8 +56,8 @@ func (p *Partition) neededLineageLocked(target *metadata.Partition) *metadata.Li
 
 // awaitsLineageLocked reports whether the high watermark has to stand still. The controller takes
 // no lineage any more once a node of Apache Kafka has registered.
-func (p *Partition) awaitsLineageLocked() bool {
-	return p.mu.lineage != nil && p.set.Image().Supports(protocol.OttlaVersion1)
+func (p *progress) awaitsLineageLocked() bool {
+	return p.lineage != nil && p.set.Image().Supports(protocol.OttlaVersion1)
 }
 
 // lineages returns the reports of the leaders that wait for their lineage, and forgets the others.
@@ -67,7 +67,7 @@ func (r *recoveries) lineages() (reports []protocol.LogEnd) {
 	r.mu.Unlock()
 	for _, p := range leading {
 		p.mu.Lock()
-		lineage := p.mu.lineage
+		lineage := p.lineage
 		if lineage == nil || p.mu.gone != nil {
 			r.mu.Lock()
 			delete(r.mu.leading, p)

@@ -237,7 +237,7 @@ func (l MirrorLeader) BeginAt(offset int64) error {
 		return err
 	}
 	l.watermarks.logStartMoved() // the followers begin there too
-	l.recheck()
+	l.progress.recheck()
 	return nil
 }
 

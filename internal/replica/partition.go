@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/record"
@@ -19,6 +18,7 @@ type Partition struct {
 	partitionCore
 	watermarks watermarks
 	readers    readers
+	progress   progress
 	follower   follower
 
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
@@ -28,9 +28,6 @@ type Partition struct {
 	metrics *topicMetrics
 	// received and sent count bytes of batches that clients wrote and read here.
 	received, sent atomic.Int64
-
-	eligible func(broker int32, epoch int64) bool // mayJoinLocked
-	timed    func()                               // tells the evictor that an append is being timed
 
 	awaited awaitedRepairs
 	opened  atomic.Bool // bounds has valid offsets
@@ -216,7 +213,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 		return p.view.Load().notLeader()
 	}
 	at := group.now()
-	env := p.envAt(at)
+	env := p.progress.envAt(at)
 	if len(p.mu.state.Registration().Replicas) > 1 {
 		p.watermarks.rememberLocked(end)
 	}
@@ -233,7 +230,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	if p.mu.state.Appended(p.mu.log.End().Offset, &env) {
 		p.watermarks.movedLocked(&w)
 	}
-	p.observeSoonLocked(&w)
+	p.progress.observeSoonLocked(&w)
 	if group == nil {
 		p.watermarks.subs.fire(&w, LogEnd)
 	} else {
@@ -242,7 +239,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 	release := p.mu.state.Release(&env)
 	p.mu.Unlock()
 	w.run()
-	p.propose(release)
+	p.progress.propose(release)
 	return nil
 }
 
@@ -257,7 +254,7 @@ func (p *Partition) synced() {
 	case p.mu.state.Role() != state.Leader:
 		tell = p.mu.state.Synced(p.mu.log.DurableOffset(), nil)
 	default:
-		env := p.env()
+		env := p.progress.env()
 		synced := p.mu.log.DurableOffset()
 		// Followers report their disks only on request. Without one after a background sync, the
 		// high watermark of a partition without readers would stand still, and so would retention.
@@ -272,20 +269,6 @@ func (p *Partition) synced() {
 	w.run()
 	if tell {
 		p.set.fetchers.synced(&p.follower)
-	}
-}
-
-func (p *Partition) env() state.Env { return p.envAt(time.Now()) }
-
-// envAt goes by a clock that runs on when the system's is set. Otherwise a follower that has failed
-// would stay in sync for as long as that was set back, and acks=all would wait. The caller holds
-// p.mu.
-func (p *Partition) envAt(now time.Time) state.Env {
-	c, started := p.config.Load(), p.set.started
-	return state.Env{
-		Now: (started.UnixNano() + int64(now.Sub(started))) / int64(time.Millisecond), LagMax: p.set.lagMax.Load(),
-		MinISR: c.minISR(p.mu.target), Disks: p.set.disks(c), Eligible: p.eligible, Eviction: p.set.Eviction(),
-		AwaitsLineage: p.awaitsLineageLocked(),
 	}
 }
 

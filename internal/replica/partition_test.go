@@ -273,7 +273,7 @@ func TestClockIsSet(t *testing.T) {
 	for _, seconds := range []int{-3600, 3600} {
 		set := now
 		(*struct{ wall uint64 })(unsafe.Pointer(&set)).wall += uint64(seconds) << 30 // the seconds of the wall clock
-		if passed := p.envAt(set).Now - p.envAt(now).Now; passed != 0 {
+		if passed := p.progress.envAt(set).Now - p.progress.envAt(now).Now; passed != 0 {
 			t.Errorf("a clock that is set by %d s makes the followers' lag %d ms longer", seconds, passed)
 		}
 	}

@@ -122,7 +122,7 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		v.log.Verify(o.Offset, o.MaxBytes)
 	}
 	if o.Near != nil && v.role == state.Leader {
-		if id := p.preferredReadReplica(&o); id >= 0 {
+		if id := p.progress.preferredReadReplica(&o); id >= 0 {
 			b, start := p.watermarks.bounds.Load(), v.log.ReadableStart()
 			return ReadResult{HighWatermark: b.hw.Offset, LastStableOffset: b.lastStable(start), LogStartOffset: start, ReadFrom: &id}, nil
 		}
@@ -143,12 +143,6 @@ func (p *Partition) Read(o ReadOptions) (ReadResult, error) {
 		r.Compaction = protocol.FetchCompaction{Present: true, Compacted: marks.Compacted, Purged: marks.Purged}
 	}
 	return r, err
-}
-
-func (p *Partition) preferredReadReplica(o *ReadOptions) int32 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.mu.state.PreferredReadReplica(o.Offset, o.Near)
 }
 
 // compare tells whether the reader's log is a prefix of this one.
@@ -273,7 +267,7 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 		return ReadResult{}, storage.ErrRemote
 	}
 	f.Offset, f.LeaderStart = o.Offset, v.log.VerifiedStart()
-	syncTo, err := p.fetched(v.leaderEpoch, f, o.LeaderEpoch >= 0)
+	syncTo, err := p.progress.fetched(v.leaderEpoch, f, o.LeaderEpoch >= 0)
 	if err != nil {
 		return ReadResult{}, err
 	}
@@ -304,49 +298,6 @@ func (p *Partition) ReadAsReplica(o ReadOptions, f FollowerFetch) (ReadResult, e
 		return ReadResult{}, ended
 	}
 	return r, err
-}
-
-// fetched takes in a follower's position, as of a fetch in the given leader epoch. It returns up to
-// where that one is to sync its log.
-func (p *Partition) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo int64, err error) {
-	if err := p.set.checkBrokerEpoch(f.Replica, f.BrokerEpoch); err != nil {
-		return 0, err
-	}
-	var w wakes
-	p.mu.Lock()
-	if p.mu.gone != nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since { // since then the follower may have cut its log
-		p.mu.Unlock()
-		return 0, p.view.Load().notLeader()
-	}
-	if now := p.mu.state.Registration(); epoch != now.LeaderEpoch { // likewise, if it has withdrawn
-		p.mu.Unlock()
-		return 0, &LeaderEpochError{Requested: epoch, Known: now.LeaderEpoch, Leader: now.Leader}
-	}
-	env := p.env()
-	before := p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker)
-	change, err := p.fetchedLocked(f, &env, &w)
-	syncTo = p.mu.state.SyncTo(f.Replica, &env)
-	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
-		p.watermarks.subs.fire(&w, everything)
-	}
-	p.mu.Unlock()
-	w.run()
-	if err != nil {
-		return 0, &NotReplicaError{Broker: f.Replica, EpochNamed: epochNamed}
-	}
-	p.propose(change)
-	return syncTo, nil
-}
-
-// fetchedLocked moves the high watermark by a follower's position. It returns the results of
-// [state.Partition.Fetched].
-func (p *Partition) fetchedLocked(f state.Fetch, env *state.Env, w *wakes) (*state.Proposal, error) {
-	moved, change, err := p.mu.state.Fetched(f, p.mu.log.End().Offset, env)
-	if moved {
-		p.watermarks.movedLocked(w)
-	}
-	p.observeSoonLocked(w)
-	return change, err
 }
 
 // checkBrokerEpoch returns a *StaleBrokerError if a follower has registered with another epoch than

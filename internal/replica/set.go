@@ -330,7 +330,7 @@ func (s *Set) Apply(d *metadata.Delta) {
 func (s *Set) recheck() {
 	for p := range s.Partitions {
 		if p.view.Load().replicas > 1 {
-			p.recheck()
+			p.progress.recheck()
 		}
 	}
 }
@@ -506,6 +506,6 @@ func (s *Set) shrinkLoop() {
 func (s *Set) checkISRs() {
 	for p := range s.Partitions {
 		p.readers.syncUnawaited()
-		p.shrink()
+		p.progress.shrink()
 	}
 }

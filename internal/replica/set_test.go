@@ -195,7 +195,7 @@ func TestProposalIsForWhoCaughtUp(t *testing.T) {
 	f.append(p, "x")
 	for _, fetch := range []state.Fetch{{Replica: 2, Offset: 1, BrokerEpoch: 40}, {Replica: 2, Offset: 0, BrokerEpoch: 50}} {
 		f.apply(&records.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: fetch.BrokerEpoch})
-		_, err := p.fetched(0, fetch, true)
+		_, err := p.progress.fetched(0, fetch, true)
 		f.ok(err)
 	}
 	if len(changes) != 1 {

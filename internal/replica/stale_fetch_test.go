@@ -21,7 +21,7 @@ func TestFetchOfEarlierEpoch(t *testing.T) {
 	f.append(p, "a")
 	f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
 	f.ready(topicA)
-	_, err := p.fetched(0, state.Fetch{Replica: 2, Offset: 1, SyncedOffset: 1, BrokerEpoch: 40}, true)
+	_, err := p.progress.fetched(0, state.Fetch{Replica: 2, Offset: 1, SyncedOffset: 1, BrokerEpoch: 40}, true)
 	if epoch, ok := errors.AsType[*LeaderEpochError](err); !ok || !epoch.Fenced() {
 		t.Errorf("the fetch gets error %v, want a fenced leader epoch", err)
 	}

@@ -443,7 +443,7 @@ var mutants = []mutant{
 		test: "TestNoCleanShutdownBeforeRecovery",
 	},
 	{
-		name: "a fetch counts in a later leader epoch", file: "internal/replica/read.go",
+		name: "a fetch counts in a later leader epoch", file: "internal/replica/progress.go",
 		old:  "epoch != now.LeaderEpoch { // likewise",
 		new:  "epoch != now.LeaderEpoch && false { // likewise",
 		test: "TestFetchOfEarlierEpoch",

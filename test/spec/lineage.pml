@@ -18,17 +18,17 @@
 
 CHECK(old_copy, "-DOLD_COPY=1 -DEPOCHS=5 -DREPORTED=2")
 // A leader whose log skips an epoch commits nothing until the metadata has its lineage.
-RULE(CommitAwaitsLineage, "replica.Partition.awaitsLineageLocked")
+RULE(CommitAwaitsLineage, "replica.progress.awaitsLineageLocked")
 // The ballot ignores a tail of epochs that the lineage excludes.
 RULE(ExcludedTailIgnored, "controller.report.within")
 // A lineage replaces the earlier one, so it goes back to the last committed batch.
-RULE(BackToCommitted, "replica.Partition.neededLineageLocked")
+RULE(BackToCommitted, "replica.progress.neededLineageLocked")
 
 CHECK(omitted_epochs, "-DOLD_COPY=0 -DEPOCHS=5 -DREPORTED=1")
 // A lineage says nothing of the epochs before its first.
 RULE(EarlierEpochsStay, "metadata.Lineage.Excludes")
 // A leader replaces a lineage that excludes one of its own epochs, even if its own has no gap.
-RULE(StaleLineageReplaced, "replica.Partition.neededLineageLocked")
+RULE(StaleLineageReplaced, "replica.progress.neededLineageLocked")
 
 #define RECORDS 2
 #define DURABLE true
