@@ -155,22 +155,6 @@ func (p *Partition) markComplete() {
 	}
 }
 
-// reportElection reports the loss if a log leads that may lack its tail: as the last resort, or as
-// the only replica. Missing ranges need no report of their own, since their repair may follow.
-func (p *Partition) reportElection(log *storage.Log, target *metadata.Partition, lastResort bool) error {
-	known, end := log.Integrity(), log.End().Offset
-	_, lostTail := known.LostTail(end)
-	loneLoss := len(target.Replicas) == 1 && !known.Role.Begun && (lostTail || known.Recreated)
-	if !lastResort && !loneLoss {
-		return nil
-	}
-	p.set.logger.Error("a replica that has lost records was elected: acknowledged records may be missing", "topic", p.topic, "partition", p.id, "logEndOffset", end)
-	if known.LacksTail {
-		log.IntegrityKeeper().ReportLoss(end)
-	}
-	return log.IntegrityKeeper().Save()
-}
-
 // withdrawals returns the requests of the replicas that withdraw, and forgets those that are over.
 func (r *recoveries) withdrawals() (requests []protocol.LogEnd) {
 	r.mu.Lock()

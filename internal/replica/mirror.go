@@ -38,7 +38,7 @@ func (v *view) readOnly() error {
 
 // prepareMirrored does what the phase of a mirrored partition asks of every replica, before it
 // leads or follows. The following slot is held.
-func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition) error {
+func (p *preparer) prepareMirrored(log *storage.Log, target *metadata.Partition) error {
 	m := target.Mirrored
 	if m.In(protocol.PhaseStopped) {
 		err := log.SetProducerReset(storage.ProducerReset{Epoch: m.Epoch, Offset: m.Reset})
@@ -78,7 +78,7 @@ func (p *Partition) prepareMirrored(log *storage.Log, target *metadata.Partition
 // truncateAfterStop removes what a replaced leader has copied beyond the offset at which the mirror
 // has stopped: it can be elected before it has followed. The log has no later leader epoch. If
 // tiered storage has that offset, the records were committed, and stay.
-func (p *Partition) truncateAfterStop(log *storage.Log, target *metadata.Partition) error {
+func (p *preparer) truncateAfterStop(log *storage.Log, target *metadata.Partition) error {
 	stop := target.Mirrored.Reset
 	if log.End().Offset <= max(stop, log.LocalStart()) || log.StartOffset() < stop && stop < log.LocalStart() {
 		return nil
@@ -312,7 +312,7 @@ func (l MirrorLeader) Truncated() (waiting []int32, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.cutIsTiered.Load() || v.log.End().Offset > v.mirrored.Cut {
+	if l.preparer.cutIsTiered.Load() || v.log.End().Offset > v.mirrored.Cut {
 		return nil, ErrCutIsTiered
 	}
 	l.mu.Lock()

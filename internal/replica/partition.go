@@ -20,6 +20,7 @@ type Partition struct {
 	readers    readers
 	progress   progress
 	follower   follower
+	preparer   preparer
 
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
 	// ISR. Only the goroutine that applies the metadata uses it.
@@ -33,8 +34,6 @@ type Partition struct {
 	opened  atomic.Bool // bounds has valid offsets
 	// placed is the integrity of the replica until its log is open. It does not change.
 	placed *integrity.State
-	// cutIsTiered: the log was not truncated for its mirror, see [ErrCutIsTiered].
-	cutIsTiered atomic.Bool
 }
 
 // Topic returns the topic's name.

@@ -59,7 +59,7 @@ func (p *Partition) notifyRemote() {
 // recover has the log of a leader that was elected uncleanly continue after the end of remote
 // storage, if it lacks records that are there. While that is looked up, or cannot be, the error is
 // storage.ErrRemote. The caller holds p.following.
-func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error {
+func (p *preparer) recover(log *storage.Log, target *metadata.Partition) error {
 	start, begun := log.StartOffset(), log.Epochs().Latest() >= target.LeaderEpoch
 	if target.LeaderRecoveryState != metadata.Recovering || begun || !log.Remote().IsTiered() {
 		return nil
@@ -96,7 +96,7 @@ func (p *Partition) recover(log *storage.Log, target *metadata.Partition) error 
 // storedTo returns the offset below which remote storage has records of a log. A follower only
 // knows a lower bound. A leader fences the copies that are under way first, and until then the
 // error is storage.ErrRemote.
-func (p *Partition) storedTo(log *storage.Log, target *metadata.Partition) (int64, error) {
+func (p *preparer) storedTo(log *storage.Log, target *metadata.Partition) (int64, error) {
 	known := min(log.End().Offset, max(log.Remote().CopiedTo(), log.LocalStart()))
 	if target.Leader != p.set.nodeID || p.set.o.Remote == nil {
 		return known, nil
@@ -113,7 +113,7 @@ func (p *Partition) storedTo(log *storage.Log, target *metadata.Partition) (int6
 // abortOrphans aborts the open transactions that began in remote storage, if the log of a new
 // leader may have lost its tail. Only what is stable is copied there. So they have ended, their
 // markers are lost, and no coordinator sends others. Nobody knows whether they were committed.
-func (p *Partition) abortOrphans(log *storage.Log, target *metadata.Partition) error {
+func (p *preparer) abortOrphans(log *storage.Log, target *metadata.Partition) error {
 	here := log.LocalStart()
 	if target.LeaderRecoveryState != metadata.Recovering || here == log.StartOffset() {
 		return nil

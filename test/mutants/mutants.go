@@ -54,9 +54,9 @@ var mutants = []mutant{
 		new: "leader.Offset < 0",
 	},
 	{
-		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/become.go",
+		name: "a follower cuts its log to its high watermark (KIP-101)", file: "internal/replica/preparer.go",
 		old: "		err = p.prepareFollower(log, target)\n",
-		new: "		if !log.Integrity().Role.Begun {\n			err = p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: p.HighWatermark()})\n		}\n",
+		new: "		if !log.Integrity().Role.Begun {\n			err = p.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: p.watermarks.high()})\n		}\n",
 	},
 	{
 		name: "a follower cuts its log to where the leader's epoch ends, and not where its own does (KIP-279)", file: epochFile,

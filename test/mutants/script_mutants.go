@@ -176,7 +176,7 @@ var scriptMutants = []mutant{
 		script: "elr-off-during-recovery.txt",
 	},
 	{
-		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/become.go",
+		name: "a second attempt to lead skips the check for lost markers", file: "internal/replica/preparer.go",
 		old:    "\tif err == nil {\n\t\tlog.IntegrityKeeper().BeginRole",
 		new:    "\tif err == nil || true {\n\t\tlog.IntegrityKeeper().BeginRole",
 		script: "lone-tiered-replica-loses-marker.txt",

@@ -36,7 +36,7 @@ RULE(MembersOutlastRecovery, "controller.change.elect")
 // A follower does not report a batch as synced while it doubts it.
 RULE(DoubtedNotSynced, "replica.keptUnverified")
 // A leader stops doubting its last batch, which it may now commit.
-RULE(LeaderEndsDoubt, "replica.Partition.prepareLeader")
+RULE(LeaderEndsDoubt, "replica.preparer.prepareLeader")
 // A replica that is not an intact member syncs its log before it reports.
 RULE(ReportedIsSynced, "replica.Partition.mustSyncToReport")
 REACH(OutsiderWins)
@@ -57,9 +57,9 @@ CHECK(bad_epoch, "-DFAULT=BAD_EPOCH -DEPOCHS=3 -DREPORTED=2")
 // A report leaves out a last batch whose epoch nothing confirms.
 RULE(DoubtedNotReported, "replica.Partition.logEnd")
 // A follower that is not a member truncates that batch, which could hide a divergence.
-RULE(DoubtedTruncated, "replica.Partition.prepareFollower")
+RULE(DoubtedTruncated, "replica.preparer.prepareFollower")
 // The replica with the corrupt epoch is not a member, and does not lead. Those keep the batch.
-ASSUME(BadEpochOnOutsider, "replica.Partition.prepareFollower")
+ASSUME(BadEpochOnOutsider, "replica.preparer.prepareFollower")
 
 CHECK(min_isr_1, "-DFAULT=LOST_TAIL -DEPOCHS=3 -DREPORTED=2 -DMIN_ISR=1")
 // The controller's own decisions leave two members.
