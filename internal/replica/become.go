@@ -21,13 +21,14 @@ func newPartition(s *Set, topic string, topicID uuid.UUID, id int32, dir *direct
 	p.readers = readers{partitionCore: core, watermarks: &p.watermarks}
 	p.follower = follower{partitionCore: core, watermarks: &p.watermarks}
 	p.preparer = preparer{partitionCore: core, watermarks: &p.watermarks, follower: &p.follower}
-	p.progress.init(p)
+	p.progress = progress{partitionCore: core, watermarks: &p.watermarks, named: p, eligible: p.progress.mayJoinLocked}
+	p.progress.timed = func() { s.evictor.post(func(n *evictorNews) { n.timing = append(n.timing, &p.progress) }) }
 	p.dir.Store(dir)
 	p.config.Store(c)
 	p.view.Store(&view{err: ErrOpening, leader: -1, leaderEpoch: -1, partitionEpoch: -1})
 	p.mu.ready = make(chan struct{})
 	if invariant.Enabled() {
-		p.mu.CheckOnUnlock(newChecker(p).check)
+		p.mu.CheckOnUnlock((&checker{p: p, last: snapshot{leaderEpoch: -1, partitionEpoch: -1}}).check)
 	}
 	return p
 }
@@ -45,8 +46,7 @@ func (p *Partition) follow(target *metadata.Partition) {
 	}
 	if p.mu.state != nil && p.mu.ready == nil && target.LeaderEpoch == p.mu.state.Registration().LeaderEpoch {
 		p.stepLocked(target, &w)
-		p.mu.Unlock()
-		w.run()
+		p.unlockAndWake(&w)
 		p.progress.recheck() // a proposal that the change has overtaken is made again
 		return
 	}
@@ -61,8 +61,7 @@ func (p *Partition) follow(target *metadata.Partition) {
 	p.hideLocked(target, ErrOpening)
 	ask := !p.mu.queued
 	p.mu.queued = true
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	if ask {
 		p.dir.Load().do(p.settle)
 	}
@@ -139,11 +138,6 @@ func (p *partitionCore) registration(m *metadata.Partition) state.Registration {
 // descriptors, no room on the disk, or no answer from remote storage.
 const openRetry = time.Second
 
-// settleLater has settle called again. That does nothing once the set has stopped.
-func (p *Partition) settleLater() {
-	time.AfterFunc(openRetry, func() { p.dir.Load().do(p.settle) })
-}
-
 // settle does the disk's part of following the metadata. The directory's worker runs it.
 func (p *Partition) settle() {
 	p.mu.Lock()
@@ -191,12 +185,11 @@ func (p *Partition) retryOrFail(doing string, err error) {
 	switch {
 	case errors.As(err, new(*storage.ExhaustedError)) && p.dir.Load().failure.Load() == nil:
 		p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
-		p.settleLater()
-	case errors.Is(err, storage.ErrRemote):
-		p.settleLater()
-	default:
+	case !errors.Is(err, storage.ErrRemote):
 		p.failed(doing, err)
+		return
 	}
+	time.AfterFunc(openRetry, func() { p.dir.Load().do(p.settle) }) // it does nothing once the set has stopped
 }
 
 // settleAs makes the log fit target and steps the state to it. It reports whether target is still
@@ -275,8 +268,7 @@ func (p *Partition) settled(target *metadata.Partition) bool {
 	close(p.mu.ready)
 	p.mu.ready = nil
 	log, now := p.mu.log, p.mu.target
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	p.notifyRemote()
 	if now.Leader == p.set.nodeID && now.LeaderRecoveryState == metadata.Recovering && p.set.o.Recovered != nil {
 		p.set.o.Recovered(p.topicID, p.id, now)
@@ -322,8 +314,7 @@ func (p *Partition) retire(err error) *storage.Log {
 		}
 	}
 	log := p.mu.log
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	if moving != nil {
 		moving.void.Store(isRemoved(err)) // else the next start goes on with it
 		moving.giveUp()
@@ -345,8 +336,7 @@ func (p *Partition) configure(c *Config) {
 			p.watermarks.wantLocked(p.mu.log.End().Offset, &w) // who waits already waits for the disks from now on
 		}
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	p.progress.recheck()
 	p.notifyRemote()
 }

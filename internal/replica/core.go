@@ -98,6 +98,13 @@ func (p *partitionCore) LogEndOffset() int64 {
 	return 0
 }
 
+// unlockAndWake releases mu, and then calls the functions that were collected under it. A woken
+// request may call the partition again at once, and so must not run under mu.
+func (p *partitionCore) unlockAndWake(w *wakes) {
+	p.mu.Unlock()
+	w.run()
+}
+
 // servesLocked reports whether the log is open, the state has caught up with the metadata, and the
 // replica is not gone.
 func (p *partitionCore) servesLocked() bool {

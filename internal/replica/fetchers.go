@@ -141,13 +141,6 @@ func (f *fetchers) reroute(g *following, to laneKind) {
 	}
 }
 
-// synced has the leader told how far a replica is on the disk.
-func (*fetchers) synced(r *follower) {
-	if follows := r.sink.Load(); follows != nil {
-		follows.source.fetcher.Touch(r.key(), follows)
-	}
-}
-
 // leave ends the following of a replica.
 func (f *fetchers) leave(r *follower) { f.replace(r, nil) }
 

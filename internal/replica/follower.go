@@ -16,7 +16,7 @@ import (
 //
 // A response is old by the time it is handled. So the follower changes the log only while it holds
 // the following lock and still follows in the leader epoch of the request, see logIn. It
-// truncates only a log that still ends where the leader was told, see stillEnds.
+// truncates only a log that still ends where the leader was told, see editAsTold.
 type follower struct {
 	*partitionCore
 	watermarks *watermarks
@@ -85,6 +85,19 @@ func stillEnds(log *storage.Log, told fetcher.Position) bool {
 	return told.Offset == log.End().Offset && told.LastEpoch == log.Epochs().Latest()
 }
 
+// editAsTold calls edit with the following lock held, if the replica follows in the given leader
+// epoch and its log ends where the leader was told. A log that ends elsewhere is not an error: the
+// next fetch reports the new end, and the leader decides again.
+func (f *follower) editAsTold(epoch int32, told fetcher.Position, edit func(*storage.Log) error) error {
+	f.following <- struct{}{}
+	defer func() { <-f.following }()
+	log, err := f.logIn(epoch)
+	if err != nil || !stillEnds(log, told) {
+		return err
+	}
+	return edit(log)
+}
+
 // appendAsFollower appends what the leader of the given epoch sent, and takes over its high
 // watermark and log start offset. group may be nil. Errors are those of
 // [storage.Log.AppendAsFollower], *LeaderEpochError if the leadership is another by now, ErrOpening
@@ -126,8 +139,7 @@ func (f *follower) appendAsFollower(group *storage.CommitGroup, epoch int32, bat
 	if f.mu.state.Followed(end.Offset, leaderHW) {
 		f.watermarks.publishBoundsLocked(&w)
 	}
-	f.mu.Unlock()
-	w.run()
+	f.unlockAndWake(&w)
 	return nil
 }
 
@@ -138,6 +150,13 @@ func (f *follower) want(offset int64) {
 	defer f.mu.Unlock()
 	if f.mu.state.Role() == state.Follower { // as a leader it would wait for records that it lacks
 		f.mu.state.Want(offset)
+	}
+}
+
+// notifyLeader has the fetcher report the log's durable offset and start offset without delay.
+func (f *follower) notifyLeader() {
+	if sink := f.sink.Load(); sink != nil {
+		sink.source.fetcher.Touch(f.key(), sink)
 	}
 }
 
@@ -154,47 +173,39 @@ func (f *follower) flush(epoch int32) error {
 // holds the offsets from start up to end. told is what the leader was told of the log. If the end
 // was within that range, the error is errFetchAgain: the next fetch may fail as the last one did.
 func (f *follower) realign(epoch int32, told fetcher.Position, start, end int64) error {
-	f.following <- struct{}{}
-	defer func() { <-f.following }()
-	log, err := f.logIn(epoch)
-	if err != nil || !stillEnds(log, told) {
-		return err
-	}
-	if told.LastEpoch > epoch && !f.electable(f.set.nodeID) {
-		// No leader has had that epoch yet, and this one would refuse each fetch.
-		return f.rebuild(log, start, state.CorruptEpoch)
-	}
-	was := log.End().Offset
-	to, restart := state.Realigned(was, start, end)
-	f.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", f.topic, "partition", f.id,
-		"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
-	if err := f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
-		return err
-	}
-	if to == was {
-		return errFetchAgain
-	}
-	return nil
+	return f.editAsTold(epoch, told, func(log *storage.Log) error {
+		if told.LastEpoch > epoch && !f.electable(f.set.nodeID) {
+			// No leader has had that epoch yet, and this one would refuse each fetch.
+			return f.rebuild(log, start, state.CorruptEpoch)
+		}
+		was := log.End().Offset
+		to, restart := state.Realigned(was, start, end)
+		f.set.logger.Warn("the follower's log end offset is out of the leader's range", "topic", f.topic, "partition", f.id,
+			"logEndOffset", was, "leaderLogStartOffset", start, "leaderLogEndOffset", end, "newLogEndOffset", to)
+		if err := f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to, restart: restart}); err != nil {
+			return err
+		}
+		if to == was {
+			return errFetchAgain
+		}
+		return nil
+	})
 }
 
 // truncate cuts a follower's log that parted from its leader's, as the leader's EpochEnd says. told
 // is what the leader was told of the log, and leaderStart is the leader's log start offset. The log
 // is emptied if what would be left of it cannot be continued.
 func (f *follower) truncate(epoch int32, told fetcher.Position, leader EpochEnd, leaderStart int64) error {
-	f.following <- struct{}{}
-	defer func() { <-f.following }()
-	log, err := f.logIn(epoch)
-	if err != nil || !stillEnds(log, told) {
-		return err
-	}
-	end := log.End().Offset
-	ownEpoch, ownEnd := log.Epochs().End(leader.Epoch, end)
-	to := state.TruncateTo(leader, state.EpochEnd{Epoch: ownEpoch, Offset: ownEnd}, end)
-	c := f.continuation(log, to, leaderStart)
-	if cause := c.Rebuild(); cause != "" {
-		return f.rebuild(log, leaderStart, cause)
-	}
-	return f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
+	return f.editAsTold(epoch, told, func(log *storage.Log) error {
+		end := log.End().Offset
+		ownEpoch, ownEnd := log.Epochs().End(leader.Epoch, end)
+		to := state.TruncateTo(leader, state.EpochEnd{Epoch: ownEpoch, Offset: ownEnd}, end)
+		c := f.continuation(log, to, leaderStart)
+		if cause := c.Rebuild(); cause != "" {
+			return f.rebuild(log, leaderStart, cause)
+		}
+		return f.watermarks.truncateLog(log, truncation{reason: leaderDiffers, offset: to})
+	})
 }
 
 // inheritArrival takes over the arrival time in a response of the leader of an epoch, after its
@@ -219,27 +230,16 @@ func (f *follower) inheritTxns(epoch int32, told fetcher.Position, txns []protoc
 	if len(txns) == 0 {
 		return nil
 	}
-	f.following <- struct{}{}
-	defer func() { <-f.following }()
-	log, err := f.logIn(epoch)
-	if err != nil || !stillEnds(log, told) {
-		return err
-	}
-	open := make([]storage.ProducerState, len(txns))
-	for i, t := range txns {
-		open[i] = storage.ProducerState{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CurrentTxnStartOffset: t.FirstOffset}
-	}
-	return log.InheritTxns(open)
+	return f.editAsTold(epoch, told, func(log *storage.Log) error {
+		open := make([]storage.ProducerState, len(txns))
+		for i, t := range txns {
+			open[i] = storage.ProducerState{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CurrentTxnStartOffset: t.FirstOffset}
+		}
+		return log.InheritTxns(open)
+	})
 }
 
-// restart restarts a follower's log. It does nothing if the log has changed since the
-// leader was told of it, see stillEnds.
+// restart empties the log, unless that has changed since the leader was told of it.
 func (f *follower) restart(epoch int32, told fetcher.Position, t truncation) error {
-	f.following <- struct{}{}
-	defer func() { <-f.following }()
-	log, err := f.logIn(epoch)
-	if err != nil || !stillEnds(log, told) {
-		return err
-	}
-	return f.watermarks.truncateLog(log, t)
+	return f.editAsTold(epoch, told, func(log *storage.Log) error { return f.watermarks.truncateLog(log, t) })
 }

@@ -119,10 +119,6 @@ type snapshot struct {
 	mayTruncate bool
 }
 
-func newChecker(p *Partition) *checker {
-	return &checker{p: p, last: snapshot{leaderEpoch: -1, partitionEpoch: -1}}
-}
-
 func (c *checker) check() {
 	p, now := c.p, c.last
 	broken := c.checkLifetime()

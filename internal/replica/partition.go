@@ -236,8 +236,7 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 		group.appended = append(group.appended, p)
 	}
 	release := p.mu.state.Release(&env)
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	p.progress.propose(release)
 	return nil
 }
@@ -264,10 +263,9 @@ func (p *Partition) synced() {
 			p.watermarks.movedLocked(&w)
 		}
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	if tell {
-		p.set.fetchers.synced(&p.follower)
+		p.follower.notifyLeader()
 	}
 }
 

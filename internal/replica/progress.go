@@ -29,11 +29,6 @@ type progress struct {
 	observed bool
 }
 
-func (p *progress) init(named *Partition) {
-	p.partitionCore, p.watermarks, p.named, p.eligible = &named.partitionCore, &named.watermarks, named, p.mayJoinLocked
-	p.timed = func() { p.set.evictor.post(func(n *evictorNews) { n.timing = append(n.timing, p) }) }
-}
-
 // An ISRChange is an ISR that a leader asks the controller for (AlterPartition, KIP-497).
 type ISRChange struct {
 	Partition *Partition
@@ -66,8 +61,7 @@ func (c ISRChange) Committed(answer *metadata.Partition) {
 			p.watermarks.movedLocked(&w)
 		}
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	p.progress.recheck() // another follower may have waited for this change
 }
 
@@ -120,8 +114,7 @@ func (p *progress) recheck() {
 		// Once one of them has made a proposal, the others make none.
 		change = cmp.Or(p.mu.state.Expand(&env), p.mu.state.Evict(&env), p.mu.state.Release(&env))
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	p.propose(change)
 }
 
@@ -171,8 +164,7 @@ func (p *progress) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo 
 	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
 		p.watermarks.subs.fire(&w, everything)
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	if err != nil {
 		return 0, &NotReplicaError{Broker: f.Replica, EpochNamed: epochNamed}
 	}

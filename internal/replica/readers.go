@@ -99,8 +99,7 @@ func (r *readers) syncUnawaited() {
 	if r.leadsDurablyLocked() {
 		r.watermarks.wantLocked(r.expected.Load(), &w)
 	}
-	r.mu.Unlock()
-	w.run()
+	r.unlockAndWake(&w)
 }
 
 // leadsDurablyLocked reports whether the replica leads, and its high watermark waits for the disks.
@@ -133,8 +132,7 @@ func (p *Partition) PendingSync() (s PendingSync) {
 		s = PendingSync{p, p.mu.since, p.readers.expected.Load(), p.readers.deadline}
 		p.watermarks.wantLocked(s.offset, &w)
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 	return s
 }
 

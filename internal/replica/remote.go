@@ -178,7 +178,7 @@ func (s *Set) RemoteStartMoved(topicID uuid.UUID, partition int32) {
 	if p, err := s.Get(topicID, partition); err == nil {
 		p.watermarks.publishStable()
 		p.watermarks.logStartMoved()
-		s.fetchers.synced(&p.follower)
+		p.follower.notifyLeader()
 	}
 }
 

@@ -87,6 +87,5 @@ func (m *watermarks) truncated(log *storage.Log, restarted bool) {
 		m.mu.state.Truncated(end)
 	}
 	m.publishBoundsLocked(&w)
-	m.mu.Unlock()
-	w.run()
+	m.unlockAndWake(&w)
 }

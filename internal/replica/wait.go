@@ -10,11 +10,11 @@ import (
 // waiting allocates nothing. The zero value is ready for [Partition.Await], and so is a Waiter
 // whose wait is over or cancelled. One goroutine at a time may call its methods.
 type Waiter struct {
-	p          *Partition
+	m          *watermarks
 	offset     int64
 	wake       func()
-	prev, next *Waiter // guarded by p.mu
-	queued     bool    // guarded by p.mu
+	prev, next *Waiter // guarded by m.mu
+	queued     bool    // guarded by m.mu
 	err        error   // valid once the wait is over
 }
 
@@ -26,7 +26,7 @@ type Waiter struct {
 // is called with no lock held, by the goroutine that caused this, so it must not block. It may
 // still be called after Cancel.
 func (p *Partition) Await(w *Waiter, epoch int32, offset int64, woken func()) (over bool) {
-	w.p, w.offset, w.wake, w.err = p, offset, woken, nil
+	w.m, w.offset, w.wake, w.err = &p.watermarks, offset, woken, nil
 	var news wakes
 	p.mu.Lock()
 	switch err := p.ledSinceLocked(epoch); {
@@ -38,8 +38,7 @@ func (p *Partition) Await(w *Waiter, epoch int32, offset int64, woken func()) (o
 		p.watermarks.waiters.add(w)
 		p.watermarks.wantLocked(offset, &news)
 	}
-	p.mu.Unlock()
-	news.run()
+	p.unlockAndWake(&news)
 	return over
 }
 
@@ -72,20 +71,20 @@ func (p *Partition) LedSince(epoch int32) error {
 // *NotLeaderError, ErrUnknownPartition, *OfflineError, or *NotEnoughReplicasError with AfterAppend
 // set. The leader's log has the records all the same, and they may still be committed later.
 func (w *Waiter) Done() (bool, error) {
-	w.p.mu.Lock()
-	defer w.p.mu.Unlock()
+	w.m.mu.Lock()
+	defer w.m.mu.Unlock()
 	return !w.queued, w.err
 }
 
 // Cancel ends the wait. It may be called at any time, even after the wait is over.
 func (w *Waiter) Cancel() {
-	if w.p == nil {
+	if w.m == nil {
 		return
 	}
-	w.p.mu.Lock()
-	defer w.p.mu.Unlock()
+	w.m.mu.Lock()
+	defer w.m.mu.Unlock()
 	if w.queued {
-		w.p.watermarks.waiters.remove(w)
+		w.m.waiters.remove(w)
 	}
 }
 
@@ -173,8 +172,7 @@ func (p *Partition) Subscribe(s *Subscription, to Interest, news func()) {
 	if p.mu.gone != nil && s.armed.Swap(false) {
 		s.collect(&w)
 	}
-	p.mu.Unlock()
-	w.run()
+	p.unlockAndWake(&w)
 }
 
 // Arm makes the subscription fire once more. A reader must call it before it reads, so

@@ -81,8 +81,7 @@ func (m *watermarks) publishStable() {
 	if m.servesLocked() {
 		m.publishBoundsLocked(&w)
 	}
-	m.mu.Unlock()
-	w.run()
+	m.unlockAndWake(&w)
 }
 
 // acknowledgeLocked wakes those who wait for the durable offset, which was at was before.
@@ -127,8 +126,7 @@ func (m *watermarks) logStartMoved() {
 	var w wakes
 	m.mu.Lock()
 	m.subs.fire(&w, everything)
-	m.mu.Unlock()
-	w.run()
+	m.unlockAndWake(&w)
 }
 
 // positionLocked returns the position of an offset, if that is one of the last log ends.

@@ -183,8 +183,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a replaced fetcher empties the log", file: "internal/replica/follower.go",
-		old:    "!stillEnds(log, told) {\n\t\treturn err\n\t}\n\treturn f.watermarks.truncateLog(log, t)",
-		new:    "!stillEnds(log, told) && false {\n\t\treturn err\n\t}\n\treturn f.watermarks.truncateLog(log, t)",
+		old:    "err != nil || !stillEnds(log, told) {",
+		new:    "err != nil || !stillEnds(log, told) && false {",
 		script: "move-while-starting-behind.txt",
 	},
 	{
