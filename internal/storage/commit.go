@@ -129,6 +129,8 @@ func (c *committer) offer(l *Log, awaited bool) bool {
 	if !ok || c.kept.Load() {
 		return false
 	}
+	// A full batch takes the bulk lane even if it is awaited. Its producer is after throughput, and
+	// in the prompt lane its bytes would delay the small appends of other producers.
 	lane := &c.bulk
 	if awaited && e.Bytes < bulkBytes {
 		lane = &c.prompt
@@ -169,7 +171,11 @@ func (c *committer) depth(lane *commitLane) int {
 func (c *committer) commit(lane *commitLane) *group {
 	var turn iosched.Turn
 	most := int64(math.MaxInt64)
-	if !lane.class.IsCommit() { // before it takes any log, which may go on growing meanwhile
+	if !lane.class.IsCommit() {
+		// The bulk lane may wait long for its turn at the disk, so it waits before it takes anything.
+		// If it held the assembling lock, the prompt lane would queue behind background work. If it
+		// had entered a log's gate, so would a truncation or a seal of that log. The logs may also
+		// grow meanwhile, and the commit then takes those bytes too.
 		most = c.d.disk.Piece()
 		turn = c.d.disk.Begin(lane.class, lane.dueBytes(most))
 	}
@@ -177,6 +183,8 @@ func (c *committer) commit(lane *commitLane) *group {
 	g := lane.take(most)
 	rest := c.assemble(g)
 	if len(g.logs) == 0 {
+		// All due logs have bypassed the journal. The lane may have others, for which no worker could
+		// begin while this one was collecting. Adding no log starts that worker.
 		<-c.assembling
 		turn.Cancel()
 		lane.add()
@@ -184,8 +192,12 @@ func (c *committer) commit(lane *commitLane) *group {
 	}
 	begun, bytes := time.Now(), g.batch.Bytes()
 	if lane.class.IsCommit() {
+		// The prompt lane never waits for its turn, so it can take it here, with the exact size.
 		turn = c.d.disk.Begin(lane.class, bytes)
 	}
+	// The assembling lock is held until the commit has its place in the journal. A log's next entry
+	// begins where this one ends, and must neither be assembled before that end is noted, nor get an
+	// earlier place. The wait for the disk needs no lock, which is what lets commits overlap.
 	commit, err := c.begin(g)
 	<-c.assembling
 	lane.add(rest...)
@@ -194,7 +206,10 @@ func (c *committer) commit(lane *commitLane) *group {
 		c.refuse(g, err)
 		return g
 	}
-	for _, l := range g.logs { // the next append need not wait for this commit
+	// The flusher is told now, and not when the commit has ended, so that a log's next append can
+	// be due for another commit at once. This acknowledges nothing: only complete raises the durable
+	// offset.
+	for _, l := range g.logs {
 		c.d.flusher.synced(l, nil)
 	}
 	err = commit.Finish()
@@ -214,16 +229,24 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 	for i, due := range g.due {
 		l := due.log
 		if !l.dir.gate.enter() {
+			// The log is being truncated, sealed or closed. Waiting for that would hold up all other
+			// logs of the commit.
 			c.d.flusher.bypass(l)
 			continue
 		}
+		// offer has checked this too, but outside the gate, and the log may have changed since.
 		e, end, ok := l.unjournaled()
 		ok = ok && c.ensureBatch(g)
-		if ok && !g.batch.Fits(e) && len(g.logs) > 0 {
+		fits := ok && g.batch.Fits(e)
+		if ok && !fits && len(g.logs) > 0 {
+			// The batch is full, and the next commit takes the rest. An entry that does not fit an
+			// empty batch must not take this branch, or it would be put off for ever.
 			l.dir.gate.leave()
 			return g.due[i:]
 		}
-		if !ok || !g.batch.Fits(e) || l.segments.copyTo(g.batch, e, now) != nil { // an fsync tells whether the disk has failed
+		if !fits || l.segments.copyTo(g.batch, e, now) != nil {
+			// A sync of the log's own files is always correct, only slower. An error of the copy is
+			// not reported here: that sync shows whether the disk has failed.
 			l.dir.gate.leave()
 			c.d.flusher.bypass(l)
 			continue
@@ -251,7 +274,10 @@ func (c *committer) ensureBatch(g *group) bool {
 // begin begins the commit of an assembled group.
 func (c *committer) begin(g *group) (*journal.Commit, error) {
 	j := c.journal.Load()
-	c.sweeper.add(g.logs, j.Mark()) // before the commit: see sweeper.needed
+	// The logs are queued for the sweep before their commit begins. In the other order the sweeper
+	// could find its queue empty, and release a commit whose records no segment has synced. See
+	// sweeper.needed.
+	c.sweeper.add(g.logs, j.Mark())
 	commit, err := j.Begin(g.batch)
 	if err != nil {
 		return nil, err
@@ -278,9 +304,13 @@ func (c *committer) refuse(g *group, err error) {
 func (c *committer) complete(g *group, err error) {
 	c.noteError(err)
 	for i, l := range g.logs {
+		// The durable offset rises before the log leaves the gate. Afterwards a truncation may
+		// shorten the log, and this commit's end would then count for records that it never had.
 		if err == nil {
 			l.advanceDurable(g.ends[i])()
 		}
+		// The flusher has taken these records for done since the commit began. If that has failed
+		// and the log is still usable, it has to be told again, or they would wait for the next append.
 		if l.dir.gate.leave(); err != nil && l.dir.usable() == nil {
 			l.scheduleSync()
 		}
@@ -291,8 +321,12 @@ func (c *committer) complete(g *group, err error) {
 func (c *committer) noteError(err error) {
 	switch {
 	case errors.Is(err, journal.ErrFull):
+		// The disk is intact. The logs sync their own files until the sweeper has released commits,
+		// which it now does at its next step.
 		c.sweeper.full.Store(true)
 	case err != nil:
+		// After a failed write or sync it is unknown what the journal has, and a second sync may
+		// succeed without writing what the kernel has dropped. So the directory takes nothing more.
 		_ = c.d.health.fail(fmt.Errorf("commit to %s: %w", c.path(), err))
 	}
 }
@@ -320,13 +354,20 @@ func (c *committer) keepGrowing(ctx context.Context) {
 func (l *Log) unjournaled() (e journal.Entry, end Position, ok bool) {
 	durable, from, end := l.durable.Load(), l.dir.gate.submitted(&l.durable), l.End()
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
-	ok = e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase && 0 < e.Bytes && e.Bytes < bypassBytes &&
-		(from == durable || end.Pos-durable.Pos < overlapBytes)
+	// An entry is one range of bytes in one segment, which a replay writes back only under the log's
+	// token. It has to begin where the durable or submitted bytes end, or the replay would leave a gap.
+	continues := e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase
+	// The journal writes each byte twice, which pays only for few bytes. That includes the bytes of
+	// the commits in flight, if this one would overlap them.
+	small := 0 < e.Bytes && e.Bytes < bypassBytes && (from == durable || end.Pos-durable.Pos < overlapBytes)
 	// After a roll the log ends in the old segment until the next append. That one may be sealed
-	// already, and is then rewritten without a new token.
-	if a := l.segments.active(); a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors() {
-		ok = false
-	}
-	// Leader epochs may wait: above the recovery point, recovery takes them from the batches.
-	return e, end, ok && l.dir.unsynced.Load() == 0 && !l.segments.awaitsSeal() && l.dir.usable() == nil
+	// already, and is then rewritten without a new token: a replay would write the old bytes over
+	// the compacted segment. And the journal does not have anchors. Without its anchor, recovery
+	// would take the gap before a batch for corruption, and truncate the batch.
+	a := l.segments.active()
+	needsOwnSync := a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors()
+	// Nor does the journal have the names of new files, or a seal. Leader epochs may wait: above the
+	// recovery point, recovery takes them from the batches.
+	onlyRecords := l.dir.unsynced.Load() == 0 && !l.segments.awaitsSeal()
+	return e, end, continues && small && !needsOwnSync && onlyRecords && l.dir.usable() == nil
 }

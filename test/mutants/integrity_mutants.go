@@ -28,8 +28,8 @@ var integrityMutants = []mutant{
 	},
 	{
 		name: "corrupt batches stay in their segment after their loss is accepted", file: "internal/replica/state/remedy.go",
-		old:    "(s.Accepted || r.To <= s.LogStart) {",
-		new:    "r.To <= s.LogStart {",
+		old:    "(s.Accepted || deleted) {",
+		new:    "deleted {",
 		script: "accepted-loss-upload.txt",
 	},
 	{
