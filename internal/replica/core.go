@@ -13,7 +13,7 @@ import (
 )
 
 // A partitionCore is the state that the parts of a [Partition] share: which replica this is, its
-// log, its role, and the two locks. A part is given the core, and never the Partition.
+// log, its role, and the two locks. A part works on the core, and calls no method of the Partition.
 //
 // The role is kept three times. mu.target is what the metadata says. mu.state follows it once the
 // log is prepared, and view publishes mu.state to the requests that take no lock. While mu.state is

@@ -129,7 +129,7 @@ func (d *Feed) Continue(dst []byte, round *Round, f *FeedFetch) (_ []byte, r Fee
 	return records, r, true
 }
 
-// fetched is [Partition.fetched] for a feed. ok is false if the view has changed.
+// fetched is progress.fetched for a feed. ok is false if the view has changed.
 func (d *Feed) fetched(round *Round, f *FeedFetch) (syncTo int64, ok bool) {
 	p := d.p
 	fetch := state.Fetch{

@@ -22,7 +22,8 @@ type follower struct {
 	watermarks *watermarks
 	// sink is what its fetcher has of it; nil if it has no fetcher. It changes under fetchers.mu.
 	sink atomic.Pointer[following]
-	// probing says that the log start offset is yet to be compared with the leader's, see mustProbe.
+	// probing says that the log start offset is yet to be compared with the leader's, see
+	// mustProbe.
 	probing atomic.Bool
 
 	// The following lock guards what the follower remembers of its leader's responses. A restart
@@ -33,7 +34,7 @@ type follower struct {
 	purged int64
 }
 
-// next decides what follows from the leader's answer to a fetch in the given epoch.
+// next decides what follows from the leader's response to a fetch in the given epoch.
 func (f *follower) next(epoch int32, err error, diverging bool) state.Action {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -53,13 +54,17 @@ func (f *follower) position(epoch int32, verified bool) (at fetcher.Position, ok
 	if f.probing.Load() {
 		return fetcher.Position{LeaderEpoch: epoch, LastEpoch: storage.UnknownEpoch}, true
 	}
-	at.LeaderEpoch, at.Synced = epoch, log.DurableOffset() // before the end, as it may move meanwhile
+	// The durable offset is read before the log end. Both may rise meanwhile, and in the other
+	// order the fetch could claim more as synced than it claims to have.
+	at.LeaderEpoch, at.Synced = epoch, log.DurableOffset()
 	if !verified {
 		at.Synced = min(at.Synced, keptUnverified(log))
 	}
 	at.Offset, at.LogStart, at.LastEpoch = log.End().Offset, log.ReadableStart(), log.Epochs().Latest()
 	if log.Remote().IsTiered() && at.LogStart > f.watermarks.high() {
-		// The log may diverge below that offset, which the leader would no longer suspect.
+		// Tiered storage gives all replicas their readable start, whatever their logs have. This
+		// log may diverge below that offset. If it reported the leader's own start, the leader
+		// would no longer suspect that, and could add it to the ISR.
 		at.LogStart = log.StartOffset()
 	}
 	return at, true
@@ -78,9 +83,10 @@ func (f *follower) logIn(epoch int32) (*storage.Log, error) {
 	return v.log, nil
 }
 
-// stillEnds reports whether a log ends where it did when its leader was told. Only then the
-// leader's answer says where to cut it. After a move to another log directory, another fetcher
-// follows in the same leader epoch. By then it may have cut the log, and fetched what comes next.
+// stillEnds reports whether a log ends where it did when its leader was told. Only then does the
+// leader's response say where to truncate it. The leader epoch alone does not show that: after a
+// move to another log directory, another fetcher follows in the same epoch. It may have truncated
+// the log already, and fetched records that the leader has since committed.
 func stillEnds(log *storage.Log, told fetcher.Position) bool {
 	return told.Offset == log.End().Offset && told.LastEpoch == log.Epochs().Latest()
 }
@@ -109,15 +115,22 @@ func (f *follower) appendAsFollower(group *storage.CommitGroup, epoch int32, bat
 	if err != nil {
 		return err
 	}
+	// A leader that is replaced while it sends may continue the response with its successor's
+	// records. Those are dropped, or this log would end like the successor's and differ before.
 	if batches = record.SentBy(epoch, batches); len(batches) > 0 {
 		_, err := log.AppendAsFollowerIn(group, batches)
-		if within, ok := errors.AsType[*storage.UnexpectedOffsetError](err); ok && within.Got < within.Want && log.StartOffset() == log.End().Offset {
-			// The leader's log begins within a batch, after DeleteRecords, and this one is empty.
+		within, ok := errors.AsType[*storage.UnexpectedOffsetError](err)
+		if beginsEarlier := ok && within.Got < within.Want; beginsEarlier && log.StartOffset() == log.End().Offset {
+			// After DeleteRecords the leader's log start may lie within a batch, which the leader
+			// can only send whole. This log starts at that offset, and would refuse the batch for
+			// ever. It is empty, so it loses nothing by starting again at the batch's base offset.
 			if err = f.watermarks.truncateLog(log, truncation{reason: startMoved, offset: within.Got, restart: true}); err == nil {
 				_, err = log.AppendAsFollowerIn(group, batches)
 			}
 		}
-		if _, full := errors.AsType[*storage.ExhaustedError](err); full { // DeleteRecords may be what frees the disk
+		if _, full := errors.AsType[*storage.ExhaustedError](err); full {
+			// The log start is taken over although the append has failed. DeleteRecords may be what
+			// frees the disk, and it reaches a follower only through these responses.
 			return errors.Join(err, f.followStart(log, leaderLogStart, leaderHW))
 		}
 		if err != nil {
@@ -134,7 +147,7 @@ func (f *follower) appendAsFollower(group *storage.CommitGroup, epoch int32, bat
 	if now := group.Now().Sub(f.set.started); end.Offset >= leaderHW {
 		f.watermarks.ages.Append(end.Offset, now) // as the leader has just done
 	} else {
-		f.watermarks.ages.Begin(end.Offset, now) // who catches up does not know when the leader did
+		f.watermarks.ages.Begin(end.Offset, now) // the leader did so at an unknown time
 	}
 	if f.mu.state.Followed(end.Offset, leaderHW) {
 		f.watermarks.publishBoundsLocked(&w)
@@ -148,7 +161,9 @@ func (f *follower) appendAsFollower(group *storage.CommitGroup, epoch int32, bat
 func (f *follower) want(offset int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.mu.state.Role() == state.Follower { // as a leader it would wait for records that it lacks
+	// The replica may have become the leader since the response. The offset is its predecessor's,
+	// and may lie beyond this log, so as a leader it would wait for records that it lacks.
+	if f.mu.state.Role() == state.Follower {
 		f.mu.state.Want(offset)
 	}
 }
@@ -169,13 +184,15 @@ func (f *follower) flush(epoch int32) error {
 	return log.Flush(log.End().Offset)
 }
 
-// realign cuts a follower's log, or begins it anew, so that its end lies within the leader's, which
+// realign truncates or restarts a follower's log, so that its end lies within the leader's, which
 // holds the offsets from start up to end. told is what the leader was told of the log. If the end
 // was within that range, the error is errFetchAgain: the next fetch may fail as the last one did.
 func (f *follower) realign(epoch int32, told fetcher.Position, start, end int64) error {
 	return f.editAsTold(epoch, told, func(log *storage.Log) error {
 		if told.LastEpoch > epoch && !f.electable(f.set.nodeID) {
-			// No leader has had that epoch yet, and this one would refuse each fetch.
+			// No leader has had that epoch yet, so the field is corrupt. The leader would refuse
+			// each fetch, although the log end may be within its range. An electable replica keeps
+			// its log all the same, since an election relies on its records.
 			return f.rebuild(log, start, state.CorruptEpoch)
 		}
 		was := log.End().Offset
@@ -192,9 +209,9 @@ func (f *follower) realign(epoch int32, told fetcher.Position, start, end int64)
 	})
 }
 
-// truncate cuts a follower's log that parted from its leader's, as the leader's EpochEnd says. told
-// is what the leader was told of the log, and leaderStart is the leader's log start offset. The log
-// is emptied if what would be left of it cannot be continued.
+// truncate shortens a follower's log that diverges from its leader's, as the leader's EpochEnd
+// says. told is what the leader was told of the log, and leaderStart is the leader's log start
+// offset. The log is emptied if what would be left of it cannot be continued.
 func (f *follower) truncate(epoch int32, told fetcher.Position, leader EpochEnd, leaderStart int64) error {
 	return f.editAsTold(epoch, told, func(log *storage.Log) error {
 		end := log.End().Offset

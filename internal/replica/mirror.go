@@ -37,7 +37,7 @@ func (v *view) readOnly() error {
 }
 
 // prepareMirrored does what the phase of a mirrored partition asks of every replica, before it
-// leads or follows. The following slot is held.
+// leads or follows. The following lock is held.
 func (p *preparer) prepareMirrored(log *storage.Log, target *metadata.Partition) error {
 	m := target.Mirrored
 	if m.In(protocol.PhaseStopped) {
@@ -56,7 +56,9 @@ func (p *preparer) prepareMirrored(log *storage.Log, target *metadata.Partition)
 	}
 	// Nothing is appended in this phase, so the truncation can be repeated.
 	end := log.End().Offset
-	compacted := m.Cut < end && m.Cut < log.Compaction().Marks().Compacted // by records that are cut
+	// The records that are truncated may have replaced earlier ones by compaction. The rest of the
+	// log then lacks values that count again, so the whole log has to be copied again.
+	compacted := m.Cut < end && m.Cut < log.Compaction().Marks().Compacted
 	tiered := false
 	if log.Remote().IsTiered() {
 		storedTo, err := p.storedTo(log, target)

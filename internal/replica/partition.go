@@ -13,7 +13,8 @@ import (
 	"ottla/internal/storage/integrity"
 )
 
-// A Partition is this broker's replica of one partition. Many goroutines may use it.
+// A Partition is this broker's replica of one partition. Many goroutines may use it. The package's
+// comment lists its parts.
 type Partition struct {
 	partitionCore
 	watermarks watermarks
@@ -31,7 +32,7 @@ type Partition struct {
 	received, sent atomic.Int64
 
 	awaited awaitedRepairs
-	opened  atomic.Bool // bounds has valid offsets
+	opened  atomic.Bool // the watermarks have valid offsets
 	// placed is the integrity of the replica until its log is open. It does not change.
 	placed *integrity.State
 }
@@ -207,6 +208,8 @@ func (p *Partition) append(v *view, batch []byte, h record.Header, o AppendOptio
 func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, group *AppendGroup) error {
 	var w wakes
 	p.mu.Lock()
+	// The write has run without this lock. If the leadership has ended meanwhile, the records may
+	// be truncated by now, even if this broker leads again. Their end must then not count.
 	if p.mu.state == nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since || p.mu.gone != nil {
 		p.mu.Unlock()
 		return p.view.Load().notLeader()
@@ -217,7 +220,9 @@ func (p *Partition) appended(epoch int32, end storage.Position, awaited bool, gr
 		p.watermarks.rememberLocked(end)
 	}
 	if awaited || env.Disks == state.EveryoneWaits && p.readers.appendedUnawaitedLocked(end.Offset) {
-		p.mu.state.Want(end.Offset) // before the followers fetch it
+		// The wish is noted before the followers are woken. The response that brings them the
+		// records then also asks for their sync, which would otherwise take a second round.
+		p.mu.state.Want(end.Offset)
 		switch log := p.mu.log; {
 		case group != nil:
 			group.syncs.SyncTo(log, end.Offset)

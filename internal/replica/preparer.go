@@ -13,9 +13,9 @@ import (
 // A preparer is the part of a [Partition] that makes the log fit a new leader epoch, before the
 // replica leads or follows in it.
 //
-// It runs on the directory's worker, with the following lock held and the view hidden, so no request
-// and no fetcher changes the log meanwhile. A full disk or remote storage can interrupt it after any
-// step, and it then runs again from the start. So each step must be safe to repeat.
+// It runs on the directory's worker, with the following lock held and the view hidden, so no
+// request and no fetcher changes the log meanwhile. A full disk or remote storage can interrupt it
+// after any step, and it then runs again from the start. So each step must be safe to repeat.
 type preparer struct {
 	*partitionCore
 	watermarks *watermarks
@@ -27,8 +27,9 @@ type preparer struct {
 // prepare makes the log ready for target: no append of an older leadership is in flight any more,
 // and the epoch of a leadership of ours is noted. After an error it can be called again.
 func (p *preparer) prepare(log *storage.Log, target *metadata.Partition) error {
-	// Assigning no epoch takes the append slot and gives it back: an append that began before the
-	// view was hidden is over.
+	// A leader's append does not take the following lock, so one that began before the view was
+	// hidden may still be writing. Assigning no epoch takes the append lock and releases it. After
+	// that the log end stands still, since each later append finds its leadership ended.
 	if err := log.AssignEpoch(storage.UnknownEpoch, storage.UnknownOffset); err != nil {
 		return err
 	}
@@ -41,15 +42,21 @@ func (p *preparer) prepare(log *storage.Log, target *metadata.Partition) error {
 	}
 	log.Producers().SetFirstID(p.set.Image().FirstProducerID(p.topic, p.id))
 	var err error
-	lastResort := target.Leader == p.set.nodeID && target.LeaderRecoveryState == metadata.Recovering && log.Integrity().IsIncomplete()
+	leads := target.Leader == p.set.nodeID
+	lastResort := leads && target.LeaderRecoveryState == metadata.Recovering && log.Integrity().IsIncomplete()
 	switch {
-	case target.Leader < 0: // the log stays as it is, for it may be the only copy
+	case target.Leader < 0:
+		// Without a leader there is no log to copy from, and this one may be the only copy. It
+		// stays as it is for the leader recovery. No role begins, so the checks that are due once
+		// after the log was opened are left for the first real role.
 		return nil
-	case target.Leader == p.set.nodeID:
+	case leads:
 		err = p.prepareLeader(log, target, lastResort)
 	default:
 		err = p.prepareFollower(log, target)
 	}
+	// The role begins only after all steps have succeeded. Some of them run only before the first
+	// role, such as the check for lost transaction markers, and a second attempt would skip those.
 	if err == nil {
 		log.IntegrityKeeper().BeginRole(target.LeaderEpoch, lastResort)
 		p.follower.probing.Store(p.follower.mustProbe(log, target))
@@ -66,6 +73,9 @@ func (p *preparer) prepareLeader(log *storage.Log, target *metadata.Partition, l
 	if err := p.reportElection(log, target, lastResort); err != nil {
 		return err
 	}
+	// This log now defines the partition. Compaction marks beyond its end refer to records that are
+	// lost, and whose offsets others will get. And its last batch may be committed from here on, so
+	// that batch must not be left out of a later leader recovery as unverified.
 	if err := log.Compaction().LimitMarks(); err != nil {
 		return err
 	}
@@ -74,7 +84,9 @@ func (p *preparer) prepareLeader(log *storage.Log, target *metadata.Partition, l
 	if p.config.Load().isDurable() {
 		log.SyncTo(end) // an earlier leader may have acknowledged it
 	}
-	if target.Mirrored.Follows() { // the source supplies epochs, markers, and a tail that was lost
+	if target.Mirrored.Follows() {
+		// A mirrored log must stay a prefix of its source's, so it gets no epoch and no marker of
+		// this cluster. The source supplies those, and also a tail that was lost.
 		return nil
 	}
 	if err := log.AssignEpoch(target.LeaderEpoch, end); err != nil {
@@ -83,7 +95,11 @@ func (p *preparer) prepareLeader(log *storage.Log, target *metadata.Partition, l
 	if err := abortForeign(log, target); err != nil {
 		return err
 	}
-	if err := p.abortOrphans(log, target); err != nil || log.Integrity().Role.Begun || len(target.Replicas) > 1 {
+	// A tail that was lost while the broker was down may have had transaction markers, which no
+	// coordinator sends again. The only replica has no other log to get them from, so it has to
+	// treat its open transactions as unresolved before its first append.
+	loneAndJustOpened := len(target.Replicas) <= 1 && !log.Integrity().Role.Begun
+	if err := p.abortOrphans(log, target); err != nil || !loneAndJustOpened {
 		return err
 	}
 	return log.InterruptTxnsOfLostTail()
@@ -96,8 +112,9 @@ func (p *preparer) prepareLeader(log *storage.Log, target *metadata.Partition, l
 func (p *preparer) prepareFollower(log *storage.Log, target *metadata.Partition) error {
 	v, end := p.repairView(log, target, p.watermarks.high()), log.End().Offset
 	to := repair.CopyAgainFrom(&v)
-	// A leader recovery may need the batch of a member.
-	if !v.Electable && !slices.Contains(target.LastKnownELR, p.set.nodeID) && !log.Integrity().Role.Begun {
+	// A member keeps an unverified last batch, and so does one of the last known ELR. The batch may
+	// be acknowledged, and a leader recovery relies on the members for such records.
+	if isMember := v.Electable || slices.Contains(target.LastKnownELR, p.set.nodeID); !isMember && !log.Integrity().Role.Begun {
 		to = min(to, log.DoubtedFrom())
 	}
 	if to >= end {
@@ -105,7 +122,10 @@ func (p *preparer) prepareFollower(log *storage.Log, target *metadata.Partition)
 	}
 	p.set.logger.Info("a follower's log lacks records; fetching them again from the gap on", "topic", p.topic, "partition", p.id, "offset", to, "logEndOffset", end)
 	restart := to <= log.LocalStart()
-	if restart { // the producer state of that offset may be lost too; remote storage has it, if it matters
+	if restart {
+		// No local record is left, and the producer state of that offset may be lost too. So the
+		// log goes back to its start. If remote storage has the records from there on, the leader
+		// says so, and the follower restores the producer state from the store.
 		to = log.StartOffset()
 	}
 	return p.watermarks.truncateLog(log, truncation{reason: copyAgain, offset: to, restart: restart})

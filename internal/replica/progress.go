@@ -46,7 +46,7 @@ func (p *progress) propose(proposal *state.Proposal) {
 	}
 }
 
-// Committed applies the partition's new state from the controller's answer. If the answer is lost
+// Committed applies the partition's new state from the controller's response. If that is lost
 // or has other epochs, the sender must ask again until the metadata log has newer state.
 func (c ISRChange) Committed(answer *metadata.Partition) {
 	p := c.Partition
@@ -79,7 +79,7 @@ func (p *progress) countISRLocked(was state.Registration) {
 	}
 }
 
-// Refused reports that the controller refused the change for good, for example
+// Refused reports that the controller refused the change permanently, for example
 // with INELIGIBLE_REPLICA.
 func (c ISRChange) Refused() {
 	c.Partition.mu.Lock()
@@ -111,7 +111,8 @@ func (p *progress) recheck() {
 		if p.mu.state.Recheck(&env) {
 			p.watermarks.movedLocked(&w)
 		}
-		// Once one of them has made a proposal, the others make none.
+		// Only one proposal is in flight at a time, so after one of these has made it, the others
+		// make none. The controller's response leads here again, and the next one has its chance.
 		change = cmp.Or(p.mu.state.Expand(&env), p.mu.state.Evict(&env), p.mu.state.Release(&env))
 	}
 	p.unlockAndWake(&w)
@@ -119,7 +120,7 @@ func (p *progress) recheck() {
 }
 
 // mayJoinLocked reports whether a follower may join the ISR: its broker is registered, unfenced,
-// not shutting down, and was not started anew since it fetched (KIP-903), and its log directory
+// not shutting down, and has not restarted since it fetched (KIP-903), and its log directory
 // works. The controller asks the same.
 func (p *progress) mayJoinLocked(broker int32, epoch int64) bool {
 	b := p.set.Image().Broker(broker)
@@ -149,11 +150,16 @@ func (p *progress) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo 
 	}
 	var w wakes
 	p.mu.Lock()
-	if p.mu.gone != nil || p.mu.state.Role() != state.Leader || epoch < p.mu.since { // since then the follower may have cut its log
+	// The logs were compared without the lock, in the given epoch. If another broker has led since,
+	// the follower may have truncated its log for that leader. Its position would then commit
+	// records that it no longer has.
+	if leadsSince := p.mu.gone == nil && p.mu.state.Role() == state.Leader && epoch >= p.mu.since; !leadsSince {
 		p.mu.Unlock()
 		return 0, p.view.Load().notLeader()
 	}
-	if now := p.mu.state.Registration(); epoch != now.LeaderEpoch { // likewise, if it has withdrawn
+	// An unbroken leadership is not enough either. A follower that withdraws gets a new epoch under
+	// the same leader, and truncates in it. Its earlier fetch must not bring it back into the ISR.
+	if now := p.mu.state.Registration(); epoch != now.LeaderEpoch {
 		p.mu.Unlock()
 		return 0, &LeaderEpochError{Requested: epoch, Known: now.LeaderEpoch, Leader: now.Leader}
 	}
@@ -161,7 +167,9 @@ func (p *progress) fetched(epoch int32, f state.Fetch, epochNamed bool) (syncTo 
 	before := p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker)
 	change, err := p.fetchedLocked(f, &env, &w)
 	syncTo = p.mu.state.SyncTo(f.Replica, &env)
-	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before { // a DeleteRecords may wait for it
+	if p.mu.state.LowWatermark(f.LogStartOffset, isAnyBroker) != before {
+		// A DeleteRecords request waits until all followers have raised their log start offsets,
+		// and only their fetches show that.
 		p.watermarks.subs.fire(&w, everything)
 	}
 	p.unlockAndWake(&w)

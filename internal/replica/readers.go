@@ -22,8 +22,10 @@ import (
 // the durable records at once, so a stalled or full disk hides none of them.
 const syncTimeout = 2 * time.Second
 
-// readers is what a leader knows of its readers. All fields change under Partition.mu. The atomic
-// ones let most reads do without that lock.
+// readers is the part of a [Partition] that knows whether a leader has readers, and which records
+// they may expect. Its rule is that a record which no producer waits for is synced once a reader
+// could miss it. All fields change under the core's mu. The atomic ones let most reads do without
+// that lock.
 type readers struct {
 	*partitionCore
 	watermarks *watermarks
@@ -57,9 +59,13 @@ func (r *readers) wokenLocked(highWatermarkMoved bool) {
 // disk. It reports whether to start the sync all the same.
 func (r *readers) appendedUnawaitedLocked(end int64) (sync bool) {
 	alone := len(r.mu.state.Registration().ISR) == 1
-	// A leader does not see the readers that wait at its followers.
-	sync = r.waiting.Load() || r.set.o.ReadsAtFollowers && !alone || r.config.Load().syncsEachBatch()
-	// With followers, no client can count on a record before its round of replication has ended.
+	// A leader does not see the readers that wait at its followers, so it has to assume some.
+	mayHaveReaders := r.waiting.Load() || r.set.o.ReadsAtFollowers && !alone
+	sync = mayHaveReaders || r.config.Load().syncsEachBatch()
+	// A lone leader's record would be visible at once if consumers waited for no disk, so a new
+	// reader expects it. With followers, no client can count on a record before its round of
+	// replication has ended. It is expected then only if no sync starts here, since a later reader
+	// has to start that one.
 	if alone || !sync {
 		r.expectLocked(end)
 	}

@@ -52,7 +52,9 @@ func (f *follower) continuation(log *storage.Log, offset, leaderStart int64) sta
 	}
 	empty := log.LocalStart() == log.End().Offset
 	switch {
-	case empty && log.Remote().MayHaveCopies(): // it has just started after remote storage, and would again
+	case empty && log.Remote().MayHaveCopies():
+		// The log has just started after the records in remote storage. If its mark discarded it,
+		// it would start at the same offset again, and never fetch.
 	case f.view.Load().mirrored.IsReadOnly():
 		// The mark may lie beyond the leader's log too, and any leader gets the same records from
 		// the source. A follower at the high watermark may be joining the ISR by this very fetch.
@@ -78,11 +80,17 @@ func (f *follower) admit(g *following, told fetcher.Position, leaderStart int64,
 	}
 	end, own := log.End().Offset, log.Compaction().Marks()
 	f.purged = leader.Purged
-	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) { // the usual case
+	if end > leaderStart && end >= max(own.Compacted, leader.Compacted) {
+		// This is the usual case. The log ends after the leader's start, so the leader has compared
+		// their epochs. And it ends after all that either has compacted, so it misses no tombstone.
 		g.admitted(log, leader.Lease)
 		return nil
 	}
-	if !stillEnds(log, told) || end < leader.Purged && leader.Lease == 0 {
+	// The log may be discarded below, which needs a response about the log as it is now. And below
+	// the purged offset, records are of use only under a lease. Without one the leader may remove
+	// the tombstone of a record that it has just sent, and this log would keep that record for
+	// ever.
+	if unleased := end < leader.Purged && leader.Lease == 0; unleased || !stillEnds(log, told) {
 		return errFetchAgain
 	}
 	c := f.continuation(log, end, leaderStart)
@@ -102,6 +110,8 @@ func (f *follower) admit(g *following, told fetcher.Position, leaderStart int64,
 			return err
 		}
 	}
+	// The marks are saved before the records are appended. After a crash in between, the log would
+	// otherwise have compacted records, and no mark that says so.
 	if err := log.Compaction().InheritMarks(storage.CompactionMarks{Compacted: leader.Compacted, Purged: leader.Purged}); err != nil {
 		return err
 	}
@@ -129,7 +139,7 @@ func keptUnverified(log *storage.Log) int64 {
 }
 
 // rebuild empties a follower's log, and starts it at the leader's log start offset. The caller
-// holds f.following.
+// holds the following lock.
 func (f *follower) rebuild(log *storage.Log, leaderStart int64, cause state.RebuildCause) error {
 	f.set.logger.Warn("a follower's log cannot be continued, and is copied from the leader again", "topic", f.topic, "partition", f.id,
 		"cause", string(cause), "logEndOffset", log.End().Offset, "leaderLogStartOffset", leaderStart)
@@ -163,6 +173,8 @@ func (f *follower) appendFetched(g *following, told fetcher.Position, rp *kmsg.F
 	if err := f.inheritArrival(g.epoch, protocol.ArrivalOf(rp)); err != nil {
 		return err
 	}
+	// A leader that reports no compaction marks is Apache Kafka. A gap in its offsets is then the
+	// only sign that it has compacted, and perhaps removed tombstones, which this log has to note.
 	if leader.Present || !f.config.Load().Log.CleanupCompact {
 		return nil
 	}
@@ -173,5 +185,5 @@ func (f *follower) appendFetched(g *following, told fetcher.Position, rp *kmsg.F
 	if err != nil {
 		return err
 	}
-	return log.Compaction().NoteForeign() // the leader is Apache Kafka, or an older ottla
+	return log.Compaction().NoteForeign()
 }

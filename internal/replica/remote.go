@@ -58,7 +58,7 @@ func (p *Partition) notifyRemote() {
 
 // recover has the log of a leader that was elected uncleanly continue after the end of remote
 // storage, if it lacks records that are there. While that is looked up, or cannot be, the error is
-// storage.ErrRemote. The caller holds p.following.
+// storage.ErrRemote. The caller holds the following lock.
 func (p *preparer) recover(log *storage.Log, target *metadata.Partition) error {
 	start, begun := log.StartOffset(), log.Epochs().Latest() >= target.LeaderEpoch
 	if target.LeaderRecoveryState != metadata.Recovering || begun || !log.Remote().IsTiered() {
@@ -70,7 +70,10 @@ func (p *preparer) recover(log *storage.Log, target *metadata.Partition) error {
 	if remote := p.set.o.Remote; remote != nil {
 		past, next, err = remote.Recover(log, target.LeaderEpoch, target.Mirrored != nil)
 	}
-	if err != nil && !errors.Is(err, storage.ErrRemote) && !log.Config().Remote { // the way out if the store is lost
+	// A leader that cannot tell what the store has must wait, or it could write other records at
+	// the offsets that are stored. If the store is lost permanently, that wait would never end. So
+	// an operator can end it by disabling tiered storage for the topic.
+	if failed := err != nil && !errors.Is(err, storage.ErrRemote); failed && !log.Config().Remote {
 		p.set.logger.Warn("a partition with tiered storage disabled continues without the records in remote storage", "topic", p.topic, "partition", p.id, "error", err.Error())
 		return nil
 	}

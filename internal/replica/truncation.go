@@ -46,7 +46,7 @@ type truncation struct {
 }
 
 // truncateLog truncates or restarts the replica's log, and brings the high watermark in line with
-// it. The caller holds m.following. Errors are those of [storage.Log.TruncateTo] and
+// it. The caller holds the following lock. Errors are those of [storage.Log.TruncateTo] and
 // [storage.IntegrityKeeper.MarkIncomplete].
 func (m *watermarks) truncateLog(log *storage.Log, t truncation) (err error) {
 	if invariant.Enabled() {
@@ -54,7 +54,10 @@ func (m *watermarks) truncateLog(log *storage.Log, t truncation) (err error) {
 	}
 	end := log.End().Offset
 	if t.reason == copyAgain && t.offset < end {
-		// A leader recovery must not take what is left for all that the replica had.
+		// The records that are to be copied again may be committed. If all replicas crash before
+		// they are back, a leader recovery must not take what is left for all that this replica
+		// had. The mark is saved first, since a crash between the two steps would otherwise leave a
+		// short log that passes for complete.
 		if err := log.IntegrityKeeper().MarkIncomplete(); err != nil {
 			return err
 		}
@@ -67,7 +70,10 @@ func (m *watermarks) truncateLog(log *storage.Log, t truncation) (err error) {
 	default:
 		err = log.TruncateTo(t.offset)
 	}
-	if err == nil || log.End().Offset != end { // a disk can fail or fill up after the log has changed
+	// A disk can fail or fill up after the log has become shorter. The offsets have to follow even
+	// then, or the high watermark would stay beyond the log end, and cover whatever is appended
+	// next.
+	if err == nil || log.End().Offset != end {
 		m.truncated(log, t.restart)
 	}
 	return err

@@ -29,7 +29,7 @@ func (p *Partition) confirmStart(log *storage.Log, followerStart int64) error {
 	return nil
 }
 
-// followStart takes over the log start offset of a fetch response. The following slot is held.
+// followStart takes over the log start offset of a fetch response. The following lock is held.
 func (f *follower) followStart(log *storage.Log, leaderStart, leaderHW int64) error {
 	if leaderStart > log.VerifiedStart() && leaderStart <= log.End().Offset {
 		if _, err := log.DeleteRecordsBefore(leaderStart); err != nil {
@@ -37,8 +37,10 @@ func (f *follower) followStart(log *storage.Log, leaderStart, leaderHW int64) er
 		}
 		f.watermarks.publishStable()
 	}
-	// Below its high watermark only can the leader have confirmed the start.
-	if claimed := log.ReadableStart(); claimed > log.StartOffset() && leaderStart < claimed && claimed <= leaderHW && !log.Remote().IsTiered() {
+	// The leader confirms a start only up to its high watermark. Beyond that, its lower start does
+	// not contradict this disk yet, and the claim stays until the leader can decide.
+	claimed := log.ReadableStart()
+	if overruled := leaderStart < claimed && claimed <= leaderHW; claimed > log.StartOffset() && overruled && !log.Remote().IsTiered() {
 		f.set.logger.Warn("the leader does not confirm this replica's unverified log start offset, using the leader's",
 			"topic", f.topic, "partition", f.id, "checkpoint", claimed, "leaderLogStartOffset", leaderStart)
 		log.RejectUnverifiedStart()
@@ -63,7 +65,7 @@ func (v *view) hidden(o *ReadOptions) error {
 }
 
 // A leader cannot compare its log with one that has neither records nor a leader epoch. Without
-// durable acks, or in an earlier release, a power failure may have kept a trim on one replica and
+// durable acks at the time, a power failure may have kept a trim on one replica and
 // taken the trimmed records on all. The leader has then given their offsets to other records, which
 // that replica's log start would delete.
 //
@@ -75,8 +77,8 @@ func (v *view) hidden(o *ReadOptions) error {
 // log end. Neither does a tiered log, whose start is the same for all replicas.
 func (f *follower) mustProbe(log *storage.Log, target *metadata.Partition) bool {
 	start := log.StartOffset()
-	return start > 0 && start == log.End().Offset && log.Epochs().Latest() == storage.UnknownEpoch && !log.Remote().IsTiered() &&
-		!f.isMember(target)
+	incomparable := start == log.End().Offset && log.Epochs().Latest() == storage.UnknownEpoch
+	return start > 0 && incomparable && !log.Remote().IsTiered() && !f.isMember(target)
 }
 
 // endProbe handles the response to a probe. It returns errFetchAgain if that has succeeded.

@@ -51,6 +51,8 @@ func (m *watermarks) movedLocked(w *wakes) {
 		m.publishBoundsLocked(w)
 		return
 	}
+	// Only the durable offset has moved, as it can where consumers wait for no disk. They have
+	// nothing new to read, so only the producers and the subscribers to that offset are woken.
 	m.bounds.Store(bounds{was.hw, was.lso, m.mu.state.DurableOffset()})
 	m.acknowledgeLocked(was.durable, w)
 }
@@ -61,6 +63,8 @@ func (m *watermarks) publishBoundsLocked(w *wakes) {
 	hw := m.positionLocked(m.mu.state.HighWatermark())
 	firstUnstable := m.mu.log.Producers().FirstUnstable
 	if m.view.Load().mirrored.IsReadOnly() {
+		// The source may never send the marker of an open transaction whose records are all
+		// deleted. If that transaction counted, the last stable offset would stand still for ever.
 		firstUnstable = m.mu.log.Producers().FirstUnstableMirrored
 	}
 	lso, unstable := firstUnstable(hw.Offset)
@@ -95,7 +99,9 @@ func (m *watermarks) acknowledgeLocked(was int64, w *wakes) {
 	}
 	news := Durable
 	if r := m.mu.state.Registration(); len(r.ISR) < len(r.Replicas) {
-		news |= LogEnd // to join the ISR a follower must sync its log so far
+		// A follower joins the ISR only once its log is synced up to the durable offset. Its fetch
+		// may be waiting with all records, and has to return to be told how far to sync.
+		news |= LogEnd
 	}
 	m.subs.fire(w, news)
 }

@@ -172,10 +172,10 @@ func (c *committer) commit(lane *commitLane) *group {
 	var turn iosched.Turn
 	most := int64(math.MaxInt64)
 	if !lane.class.IsCommit() {
-		// The bulk lane may wait long for its turn at the disk, so it waits before it takes anything.
-		// If it held the assembling lock, the prompt lane would queue behind background work. If it
-		// had entered a log's gate, so would a truncation or a seal of that log. The logs may also
-		// grow meanwhile, and the commit then takes those bytes too.
+		// The bulk lane may wait long for its turn at the disk, so it waits before it takes
+		// anything. If it held the assembling lock, the prompt lane would queue behind background
+		// work. If it had entered a log's gate, so would a truncation or a seal of that log. The
+		// logs may also grow meanwhile, and the commit then takes those bytes too.
 		most = c.d.disk.Piece()
 		turn = c.d.disk.Begin(lane.class, lane.dueBytes(most))
 	}
@@ -183,8 +183,8 @@ func (c *committer) commit(lane *commitLane) *group {
 	g := lane.take(most)
 	rest := c.assemble(g)
 	if len(g.logs) == 0 {
-		// All due logs have bypassed the journal. The lane may have others, for which no worker could
-		// begin while this one was collecting. Adding no log starts that worker.
+		// All due logs have bypassed the journal. The lane may have others, for which no worker
+		// could begin while this one was collecting. Adding no log starts that worker.
 		<-c.assembling
 		turn.Cancel()
 		lane.add()
@@ -196,8 +196,8 @@ func (c *committer) commit(lane *commitLane) *group {
 		turn = c.d.disk.Begin(lane.class, bytes)
 	}
 	// The assembling lock is held until the commit has its place in the journal. A log's next entry
-	// begins where this one ends, and must neither be assembled before that end is noted, nor get an
-	// earlier place. The wait for the disk needs no lock, which is what lets commits overlap.
+	// begins where this one ends, and must neither be assembled before that end is noted, nor get
+	// an earlier place. The wait for the disk needs no lock, which is what lets commits overlap.
 	commit, err := c.begin(g)
 	<-c.assembling
 	lane.add(rest...)
@@ -207,8 +207,8 @@ func (c *committer) commit(lane *commitLane) *group {
 		return g
 	}
 	// The flusher is told now, and not when the commit has ended, so that a log's next append can
-	// be due for another commit at once. This acknowledges nothing: only complete raises the durable
-	// offset.
+	// be due for another commit at once. This acknowledges nothing: only complete raises the
+	// durable offset.
 	for _, l := range g.logs {
 		c.d.flusher.synced(l, nil)
 	}
@@ -229,8 +229,8 @@ func (c *committer) assemble(g *group) (rest []dueLog) {
 	for i, due := range g.due {
 		l := due.log
 		if !l.dir.gate.enter() {
-			// The log is being truncated, sealed or closed. Waiting for that would hold up all other
-			// logs of the commit.
+			// The log is being truncated, sealed or closed. Waiting for that would hold up all
+			// other logs of the commit.
 			c.d.flusher.bypass(l)
 			continue
 		}
@@ -310,7 +310,8 @@ func (c *committer) complete(g *group, err error) {
 			l.advanceDurable(g.ends[i])()
 		}
 		// The flusher has taken these records for done since the commit began. If that has failed
-		// and the log is still usable, it has to be told again, or they would wait for the next append.
+		// and the log is still usable, it has to be told again, or they would wait for the next
+		// append.
 		if l.dir.gate.leave(); err != nil && l.dir.usable() == nil {
 			l.scheduleSync()
 		}
@@ -354,8 +355,9 @@ func (c *committer) keepGrowing(ctx context.Context) {
 func (l *Log) unjournaled() (e journal.Entry, end Position, ok bool) {
 	durable, from, end := l.durable.Load(), l.dir.gate.submitted(&l.durable), l.End()
 	e = journal.Entry{Log: l.name, Token: l.binding.token.Load(), Segment: end.SegmentBase, Pos: from.Pos, Bytes: end.Pos - from.Pos, NextOffset: end.Offset}
-	// An entry is one range of bytes in one segment, which a replay writes back only under the log's
-	// token. It has to begin where the durable or submitted bytes end, or the replay would leave a gap.
+	// An entry is one range of bytes in one segment, which a replay writes back only under the
+	// log's token. It has to begin where the durable or submitted bytes end, or the replay would
+	// leave a gap.
 	continues := e.Token != 0 && from.Pos >= 0 && from.SegmentBase == end.SegmentBase
 	// The journal writes each byte twice, which pays only for few bytes. That includes the bytes of
 	// the commits in flight, if this one would overlap them.
@@ -366,8 +368,8 @@ func (l *Log) unjournaled() (e journal.Entry, end Position, ok bool) {
 	// would take the gap before a batch for corruption, and truncate the batch.
 	a := l.segments.active()
 	needsOwnSync := a == nil || a.Base != end.SegmentBase || a.HasUnsyncedAnchors()
-	// Nor does the journal have the names of new files, or a seal. Leader epochs may wait: above the
-	// recovery point, recovery takes them from the batches.
+	// Nor does the journal have the names of new files, or a seal. Leader epochs may wait: above
+	// the recovery point, recovery takes them from the batches.
 	onlyRecords := l.dir.unsynced.Load() == 0 && !l.segments.awaitsSeal()
 	return e, end, continues && small && !needsOwnSync && onlyRecords && l.dir.usable() == nil
 }

@@ -306,8 +306,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a new follower takes what only the object store has for deleted", file: "internal/replica/following.go", tests: "test/sim",
-		old: "start, err := g.listOffset(ctx, EarliestTimestamp)",
-		new: "start, err := g.listOffset(ctx, EarliestLocalTimestamp)",
+		old: "EarliestTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
+		new: "EarliestLocalTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
 	},
 	{
 		name: "a sealed, copied segment leaves a full disk before its flush has ended", file: "internal/storage/retain.go", tests: "internal/storage",
@@ -444,8 +444,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a fetch counts in a later leader epoch", file: "internal/replica/progress.go",
-		old:  "epoch != now.LeaderEpoch { // likewise",
-		new:  "epoch != now.LeaderEpoch && false { // likewise",
+		old:  "epoch != now.LeaderEpoch {",
+		new:  "epoch != now.LeaderEpoch && false {",
 		test: "TestFetchOfEarlierEpoch",
 	},
 	{

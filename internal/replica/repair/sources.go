@@ -247,7 +247,7 @@ func takeBatches(b []byte, span integrity.Span, compactedTo int64) (batches []by
 }
 
 // sourceMarks returns how far the source that sent batches for the offsets [from, next) has
-// compacted them. Apache Kafka, release 0.9.0 and the object store do not report that. If one of
+// compacted them. Apache Kafka and the object store do not report that. If one of
 // the offsets has no record there, it may have been a tombstone.
 func sourceMarks(reported protocol.FetchCompaction, batches []byte, from, next int64) storage.CompactionMarks {
 	if reported.Present {

@@ -91,9 +91,9 @@ type Situation struct {
 //     truncates in the next leader epoch, before it has fetched in it.
 //
 // The order of the cases matters. First come the questions of two special callers, then the ranges
-// whose remedy was chosen earlier. A pending range then gets the first remedy that is safe, from the
-// one that removes nothing to the one that copies the log again. Evidence is gathered only when the
-// cases before have not decided, since it takes requests to other brokers.
+// whose remedy was chosen earlier. A pending range then gets the first remedy that is safe, from
+// the one that removes nothing to the one that copies the log again. Evidence is gathered only when
+// the cases before have not decided, since it takes requests to other brokers.
 //
 // Indexes, checkpoints and producer snapshots are not ranges: recovery rebuilds them from the log.
 // Truncation for divergence is replication, see [TruncateTo].
@@ -109,13 +109,14 @@ func ChooseRemedy(s Situation) Remedy {
 	case s.BeginsToFollow:
 		// This is the only moment at which a range may truncate the log. The replica has not
 		// fetched in the new leader epoch, so its leader cannot be adding it to the ISR for records
-		// that it is about to remove. A replica that is electable already must keep its log, because
-		// an election relies on it having every acknowledged record.
+		// that it is about to remove. A replica that is electable already must keep its log,
+		// because an election relies on it having every acknowledged record.
 		//
 		// The truncation normally completes a withdrawal, before which another replica has shown
-		// that it has the rest. A restart alone is not a reason: this log may have the only intact
-		// copy of a later record. But a cluster without withdrawals has no other chance to replace a
-		// range that cannot be repaired in place. It is outside the fault model, and takes that risk.
+		// that it has the acknowledged records. A restart alone is not a reason: this log may have
+		// the only intact copy of a later record. But a cluster without withdrawals has no other
+		// chance to replace a range that cannot be repaired in place. It is outside the fault
+		// model, and takes that risk.
 		onlyChance := s.JustOpened && !s.CanWithdraw && !s.Accepted
 		if !s.Electable && (r.Status == integrity.Withdrawing || onlyChance) {
 			return CopyAgain
@@ -144,25 +145,25 @@ func ChooseRemedy(s Situation) Remedy {
 		}
 		return NoRemedy
 	case r.Status == integrity.Withdrawing:
-		// The request is repeated until the controller begins the next leader epoch. The evidence
-		// is not gathered again, since the request may be granted at any time.
+		// The request is repeated until the controller begins the next leader epoch. The first
+		// case then truncates the log.
 		return Withdraw
 	case deleted:
 		// No reader can ask for these records, so the rewrite fetches nothing. This precedes the
 		// search for a copy, which would be for records that the other replicas delete too.
 		return RepairInPlace
 	case beforeSegments && s.Store == Exists:
-		// Readers get the offsets before the first segment from the object store in any case. It has
-		// the whole range, so nothing has to come back to the disk.
+		// Readers get the offsets before the first segment from the object store in any case. It
+		// has the whole range, so nothing has to come back to the disk.
 		return RelyOnStore
 	case uncommittedWithRival && !unreadable && !s.Accepted:
 		// A repair is served only committed records. So the search below would find no copy of
 		// these, although a follower may have one that it has not reported yet. Recording a loss
 		// could then skip a record that another replica serves, which is why this case comes first.
 		//
-		// If the followers have the records, the high watermark will pass them, and the usual repair
-		// follows. If a rival is blocked before them, that never happens. But the rival has all
-		// acknowledged records, so it can lead instead.
+		// If the followers have the records, the high watermark will pass them, and the usual
+		// repair follows. If a rival is blocked before them, that never happens. But the rival has
+		// all acknowledged records, so it can lead instead.
 		if s.RivalBlocked {
 			return Withdraw
 		}
@@ -170,8 +171,8 @@ func ChooseRemedy(s Situation) Remedy {
 	case s.Copy == NotAsked:
 		return FindCopy
 	case s.Copy == Exists && !beforeSegments:
-		// This precedes the acceptance of a loss: records that can be restored are restored, even if
-		// an operator has agreed to do without them.
+		// This precedes the acceptance of a loss: records that can be restored are restored, even
+		// if an operator has agreed to do without them.
 		return RepairInPlace
 	case unreadable && s.Copy != Incompatible:
 		// A read error does not prove that the bytes are gone, and the next read may succeed. So
