@@ -91,8 +91,7 @@ func (p *Partition) stepLocked(target *metadata.Partition, w *wakes) {
 func (p *Partition) resignLocked(err error, w *wakes) {
 	p.mu.since = p.mu.state.Registration().LeaderEpoch + 1
 	p.handedOverLocked()
-	p.watermarks.waiters.fail(err, w)
-	p.watermarks.subs.fire(w, everything)
+	p.watermarks.failLocked(err, w)
 }
 
 // hideLocked stops serving, for err, until showLocked.
@@ -235,10 +234,8 @@ func (p *Partition) open() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.useLocked(log)
-	p.watermarks.ages.Begin(log.End().Offset, time.Since(p.set.started))
 	p.mu.state = state.New(p.set.nodeID, hw, log.End().Offset)
-	start := p.watermarks.positionLocked(p.mu.state.HighWatermark())
-	p.watermarks.bounds.Store(bounds{hw: start, lso: start})
+	p.watermarks.beginLocked()
 	p.opened.Store(true)
 	return nil
 }
@@ -306,8 +303,7 @@ func (p *Partition) retire(err error) *storage.Log {
 		last := p.view.Load()
 		p.view.Store(&view{err: err, leader: last.leader, leaderEpoch: last.leaderEpoch, partitionEpoch: last.partitionEpoch})
 		p.handedOverLocked()
-		p.watermarks.waiters.fail(err, &w)
-		p.watermarks.subs.fire(&w, everything)
+		p.watermarks.failLocked(err, &w)
 		if p.mu.ready != nil {
 			close(p.mu.ready)
 			p.mu.ready = nil

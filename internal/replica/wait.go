@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 )
 
@@ -131,9 +130,6 @@ func (l *waiterList) reached(hw int64, err error, list *wakes) {
 		list.add(w.wake)
 	}
 }
-
-// fail ends all waits with an error.
-func (l *waiterList) fail(err error, list *wakes) { l.reached(math.MaxInt64, err, list) }
 
 // An Interest is a set of what may be new in a partition.
 type Interest uint8

@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"math"
+	"time"
+
 	"ottla/internal/base/seqlock"
 	"ottla/internal/replica/ages"
 	"ottla/internal/storage"
@@ -43,6 +46,19 @@ func (b bounds) lastStable(start int64) int64 { return max(b.lso.Offset, start) 
 
 // high returns the high watermark. It takes no lock.
 func (m *watermarks) high() int64 { return m.bounds.Load().hw.Offset }
+
+// beginLocked publishes the offsets of a log that has just been opened.
+func (m *watermarks) beginLocked() {
+	m.ages.Begin(m.mu.log.End().Offset, time.Since(m.set.started))
+	start := m.positionLocked(m.mu.state.HighWatermark())
+	m.bounds.Store(bounds{hw: start, lso: start})
+}
+
+// failLocked ends all waits with an error, and wakes all subscribers.
+func (m *watermarks) failLocked(err error, w *wakes) {
+	m.waiters.reached(math.MaxInt64, err, w)
+	m.subs.fire(w, everything)
+}
 
 // movedLocked publishes that the high watermark or the durable offset has moved.
 func (m *watermarks) movedLocked(w *wakes) {
