@@ -65,9 +65,9 @@ func (v *view) hidden(o *ReadOptions) error {
 }
 
 // A leader cannot compare its log with one that has neither records nor a leader epoch. Without
-// durable acks at the time, a power failure may have kept a trim on one replica and
-// taken the trimmed records on all. The leader has then given their offsets to other records, which
-// that replica's log start would delete.
+// durable acks at the time, a power failure may have kept a trim on one replica and taken the
+// trimmed records on all. The leader has then given their offsets to other records, which that
+// replica's log start would delete.
 //
 // So such a follower first probes: it fetches from offset 0, which claims nothing, and learns the
 // leader's log start offset. Mostly that is its own, as in a topic whose records have all expired.
