@@ -58,8 +58,6 @@ type node struct {
 	// listeners are the names of those that it has. It speaks the protocol of the first.
 	listeners []string
 	join      bool // see VoterOptions.Join
-	// noReplies says that it acknowledges messages as release 0.11.0 does, without a reply.
-	noReplies bool
 }
 
 // A delivery is a message on its way, with the voter that gets the acknowledgement.
@@ -121,7 +119,7 @@ func (n *node) start() {
 }
 
 func (n *node) open() error {
-	inbox, stopped, id, noReplies := make(chan delivery, 10_000), make(chan struct{}), n.id, n.noReplies
+	inbox, stopped, id := make(chan delivery, 10_000), make(chan struct{}), n.id
 	voter, err := OpenVoter(VoterOptions{
 		FS: n.fs, Dir: "/data", ClusterID: testCluster, NodeID: n.id, DirectoryID: n.dir, Endpoints: n.endpoints(), Voters: n.c.set,
 		Send:            func(_ int32, at Endpoint, message []byte) { n.c.deliver(n, at, message) },
@@ -139,9 +137,6 @@ func (n *node) open() error {
 		for d := range inbox {
 			time.Sleep(time.Millisecond) // the network's delay
 			reply, err := voter.Step(d.message)
-			if noReplies {
-				reply = nil
-			}
 			if err == nil {
 				_ = d.from.Acknowledged(id, reply)
 			}

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"hash/crc32"
 	"os"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -179,16 +181,22 @@ func FuzzRaftState(f *testing.F) {
 	})
 }
 
-// TestRaftStateVersions: the state has version 1 as long as the members have not changed.
+// TestRaftStateVersions: version 2 is written, also if the members have never changed. Version 1,
+// which ends after the voters, is read as the same state.
 func TestRaftStateVersions(t *testing.T) {
 	s := someState()
-	if b := s.encode(); b[11] != 2 {
-		t.Errorf("changed members are written in version %d", b[11])
-	}
 	s.membership = membership{voters: s.voters}
-	b := s.encode()
-	if got, err := decodeRaftState(b); b[11] != 1 || err != nil || !slices.Equal(got.voters, s.voters) {
-		t.Errorf("version %d, read as %+v, %v", b[11], got, err)
+	written := s.encode()
+	if written[11] != 2 {
+		t.Errorf("version %d is written", written[11])
+	}
+	v1 := slices.Clone(written[:120+4+len(s.voters)*memberSize])
+	v1[11] = 1
+	binary.BigEndian.PutUint32(v1[4:], crc32.Checksum(v1[8:], castagnoli))
+	for _, b := range [][]byte{v1, written} {
+		if got, err := decodeRaftState(b); err != nil || !reflect.DeepEqual(got, s) {
+			t.Errorf("version %d is read as %+v, %v", b[11], got, err)
+		}
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // A quorum that was recovered from one controller (see survivor.go) is of the next generation. The
 // generation is the high bits of every metadata offset and of every raft index. So each snapshot
-// and each hello carries it, in formats that all releases read. No log reaches the next generation
+// and each hello carries it, without a field of its own. No log reaches the next generation
 // by appending: at 1,000 records a second that takes 34 years.
 const generationShift = 40
 

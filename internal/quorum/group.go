@@ -89,7 +89,7 @@ type introduction struct {
 	offer  *offer // nil: the sender has no log to inherit
 	// who has the sender, and then those of the group, with their addresses.
 	who      []Replica
-	standing standing // zero if the sender is of release 0.9.0
+	standing standing
 }
 
 // standingField is the tagged fields of an introduction's VotersRecord, up to the value: one field,

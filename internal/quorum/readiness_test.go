@@ -43,44 +43,37 @@ func (n *node) wantPending(text string) {
 // TestRestartWithNewAddress: for 30 s the others cannot connect to a voter that has restarted. It
 // is not ready meanwhile, does not skip its roll call, and does not take the quorum for lost.
 func TestRestartWithNewAddress(t *testing.T) {
-	for name, noReplies := range map[string]bool{"peers reply": false, "peers of release 0.11.0": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, log := newCluster(t, 3, 1), new(logLines)
-				c.logger = slog.New(slog.NewTextHandler(log, nil))
-				for _, n := range c.nodes {
-					n.noReplies = noReplies
-				}
-				c.startAll()
-				defer c.stopAll()
-				leader, n, other := c.roles()
-				n.stop()
-				c.cutTowards(n, true, leader, other)
-				n.start()
-				time.Sleep(time.Second)
-				if inRollCall := n.inRollCall(); inRollCall != noReplies {
-					t.Errorf("after a second it is in its roll call: %v", inRollCall)
-				}
-				time.Sleep(29 * time.Second)
-				if n.wantPending("have not reached this one"); !n.voter.Status().PeersRespond {
-					t.Error("it does not know that the others respond")
-				}
+	synctest.Test(t, func(t *testing.T) {
+		c, log := newCluster(t, 3, 1), new(logLines)
+		c.logger = slog.New(slog.NewTextHandler(log, nil))
+		c.startAll()
+		defer c.stopAll()
+		leader, n, other := c.roles()
+		n.stop()
+		c.cutTowards(n, true, leader, other)
+		n.start()
+		time.Sleep(time.Second)
+		if n.inRollCall() {
+			t.Error("after a second it is still in its roll call")
+		}
+		time.Sleep(29 * time.Second)
+		if n.wantPending("have not reached this one"); !n.voter.Status().PeersRespond {
+			t.Error("it does not know that the others respond")
+		}
 
-				// Only the other follower could stand in for the leader.
-				c.cutTowards(n, false, leader)
-				time.Sleep(5 * time.Second)
-				n.wantPending("have not reached this one")
-				c.cutTowards(n, false, other)
-				time.Sleep(time.Second)
-				for _, n := range c.nodes {
-					n.wantPending("")
-				}
-				if text := log.String(); strings.Contains(text, "voting without") || strings.Contains(text, "quorum recover") {
-					t.Errorf("the log:\n%s", text)
-				}
-			})
-		})
-	}
+		// Only the other follower could stand in for the leader.
+		c.cutTowards(n, false, leader)
+		time.Sleep(5 * time.Second)
+		n.wantPending("have not reached this one")
+		c.cutTowards(n, false, other)
+		time.Sleep(time.Second)
+		for _, n := range c.nodes {
+			n.wantPending("")
+		}
+		if text := log.String(); strings.Contains(text, "voting without") || strings.Contains(text, "quorum recover") {
+			t.Errorf("the log:\n%s", text)
+		}
+	})
 }
 
 func (n *node) inRollCall() (yes bool) {
@@ -89,24 +82,6 @@ func (n *node) inRollCall() (yes bool) {
 		n.c.t.Fatal(err)
 	}
 	return yes
-}
-
-// TestPostponedRollCallEnds: a voter of release 0.11.0 that responds and can never connect does not
-// stop the two others.
-func TestPostponedRollCallEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, 1)
-		c.nodes[0].noReplies = true
-		c.startAll()
-		defer c.stopAll()
-		c.roles()
-		c.stopAll()
-		c.cutTowards(c.nodes[1], true, c.nodes[0])
-		c.cutTowards(c.nodes[2], true, c.nodes[0])
-		c.startAll()
-		time.Sleep((1 + maxPostponements) * rollCallTimeout)
-		c.propose(1)
-	})
 }
 
 // TestNotReadyIfItCannotConnect: the other follower reaches a voter, which cannot reach it.

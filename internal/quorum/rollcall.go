@@ -56,30 +56,18 @@ func decodeStanding(b []byte) standing {
 
 // A rollCall is what a voter has heard of the others since its start. Only the driver uses it.
 type rollCall struct {
-	timeout         time.Duration
 	began, deadline time.Time
-	// heard has the first standing of each controller. It is zero for one of release 0.9.0.
-	heard  map[member]standing
-	best   logEnd // of the voters' logs; set when raft starts
-	logged bool   // that the voter waits
+	heard           map[member]standing // the first standing of each controller
+	best            logEnd              // of the voters' logs; set when raft starts
+	logged          bool                // that the voter waits
 }
 
 func newRollCall(timeout time.Duration) *rollCall {
 	now := time.Now()
-	return &rollCall{timeout: timeout, began: now, deadline: now.Add(timeout), heard: make(map[member]standing)}
+	return &rollCall{began: now, deadline: now.Add(timeout), heard: make(map[member]standing)}
 }
 
 func (c *rollCall) expired() bool { return !time.Now().Before(c.deadline) }
-
-// maxPostponements is by how many timeouts a roll call can be postponed. By default that is a
-// minute, which outlasts a DNS cache of 30 s and a connection attempt of 10 s.
-const maxPostponements = 3
-
-// postpone restarts the timeout, because an awaited voter acknowledges hellos. One of release
-// 0.11.0 sends its standing only when it can connect to this voter.
-func (c *rollCall) postpone() {
-	c.deadline = c.began.Add(min(time.Since(c.began), maxPostponements*c.timeout) + c.timeout)
-}
 
 // note records the standing of another controller.
 func (c *rollCall) note(m member, s standing) {
@@ -145,9 +133,6 @@ func (v *Voter) tryStartRaft() error {
 	}
 	c, voters := v.rollCall, v.newestVoters()
 	awaited := c.awaited(v.self, voters)
-	if len(v.contacts.onlyOutbound(awaited)) > 0 {
-		c.postpone()
-	}
 	switch {
 	case len(awaited) == 0:
 	case c.expired():

@@ -152,7 +152,7 @@ func TestRolledBackVoterHasNoSecondVote(t *testing.T) {
 	})
 }
 
-// TestStandingIsATaggedField: release 0.9.0 sends none, and skips the one that it receives.
+// TestStandingIsATaggedField: an introduction is valid with and without the field.
 func TestStandingIsATaggedField(t *testing.T) {
 	sent := introduction{who: []Replica{{NodeID: 1, Endpoints: []Endpoint{{"CONTROLLER", "a", 1}}}}, standing: standing{7, logEnd{6, 300}}}
 	b := sent.encode()

@@ -39,8 +39,7 @@ type raftMark struct {
 
 const (
 	stateMagic = 0x4f545251 // "OTRQ"
-	// stateVersion has members that have changed. As long as they have not, version 1 is written,
-	// which has only the voters. Release 0.9.0 writes both.
+	// stateVersion is the version that is written. Version 1, which ends after the voters, is read.
 	stateVersion = 2
 
 	stateHeadSize  = 12         // magic, crc, version
@@ -66,14 +65,9 @@ func (s *raftState) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.offset))
 		b = binary.BigEndian.AppendUint32(b, uint32(m.epoch))
 	}
-	version := uint32(stateVersion)
-	if s.changed > 0 || len(s.learners) > 0 {
-		b = s.membership.append(b)
-	} else {
-		version, b = 1, appendMembers(b, s.voters)
-	}
+	b = s.membership.append(b)
 	binary.BigEndian.PutUint32(b[0:], stateMagic)
-	binary.BigEndian.PutUint32(b[8:], version)
+	binary.BigEndian.PutUint32(b[8:], stateVersion)
 	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
 	return b
 }
