@@ -31,21 +31,21 @@ import (
 func (v *Voter) AddVoter(ctx context.Context, r Replica) error {
 	m, why := member{r.NodeID, r.DirectoryID}, ""
 	return v.change(ctx, &why, func() (done bool, err error) {
-		if slices.Contains(v.state.voters, m) {
+		if slices.Contains(v.members.voters, m) {
 			return true, nil
 		}
-		if old, ok := v.state.voterOn(m.nodeID); ok {
+		if old, ok := v.members.voterOn(m.nodeID); ok {
 			return false, fmt.Errorf("%w: controller %d is a voter with directory %s: remove that voter first", kerr.DuplicateVoter, m.nodeID, old.directory)
 		}
-		if !slices.Contains(v.state.learners, m) {
+		if !slices.Contains(v.members.learners, m) {
 			if v.observers.knows(observerKey(m)) {
 				return false, fmt.Errorf("%w: node %d follows the metadata log as a broker or a controller of Apache Kafka does, and neither can vote with ottla's controllers", kerr.InvalidRequest, m.nodeID)
 			}
 			why = fmt.Sprintf("no controller %d with directory %s follows the metadata quorum: start it, with controller.quorum.bootstrap.servers naming the others", m.nodeID, m.directory)
 			return false, nil
 		}
-		why = fmt.Sprintf("controller %d has not caught up: it has the entries up to %d of %d", m.nodeID, v.progress(m), v.applied.index)
-		if slices.Contains(v.state.joining, m) || !v.mayChangeMembers() {
+		why = fmt.Sprintf("controller %d has not caught up: it has the entries up to %d of %d", m.nodeID, v.progress(m), v.store.applied.index)
+		if slices.Contains(v.members.joining, m) || !v.mayChangeMembers() {
 			return false, nil
 		}
 		if len(r.Endpoints) > 0 {
@@ -68,13 +68,13 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 		why = "the other voters have not confirmed it"
 		missing := slices.DeleteFunc(v.missingVoters(), func(id int32) bool { return id == m.nodeID })
 		switch {
-		case !slices.Contains(v.state.voters, m) && proposed:
+		case !slices.Contains(v.members.voters, m) && proposed:
 			return true, nil
-		case !slices.Contains(v.state.voters, m):
+		case !slices.Contains(v.members.voters, m):
 			return false, fmt.Errorf("%w: controller %d with directory %s is not a voter", kerr.VoterNotFound, m.nodeID, m.directory)
-		case len(v.state.voters) == 1:
+		case len(v.members.voters) == 1:
 			return false, fmt.Errorf("%w: controller %d is the only voter: add another first", kerr.InvalidRequest, m.nodeID)
-		case 2*len(missing) >= len(v.state.voters)-1 && !proposed:
+		case 2*len(missing) >= len(v.members.voters)-1 && !proposed:
 			// The removal could be committed with this voter's help, but nothing after it.
 			return false, fmt.Errorf("%w: without controller %d the voters would have no majority, because controller %d does not respond or has a new disk: start that one, or remove it first",
 				kerr.InvalidRequest, m.nodeID, missing[0])
@@ -124,11 +124,11 @@ func (v *Voter) change(ctx context.Context, why *string, step func() (done bool,
 // mayChangeMembers reports whether this voter leads, and raft takes a change now. It does so when
 // the entry that begins the epoch is applied, and no other change is on its way.
 func (v *Voter) mayChangeMembers() bool {
-	if v.leading == 0 || uint64(v.log.view().leader.epoch) != v.leading {
+	if !v.hasBegunEpoch() {
 		return false
 	}
 	pending := errors.New("pending")
-	return v.raft.walk(v.applied.index, v.raft.last, func(e *pb.Entry) error {
+	return v.store.raft.walk(v.store.applied.index, v.store.raft.last, func(e *pb.Entry) error {
 		if e.GetType() != pb.EntryNormal {
 			return pending
 		}
@@ -143,7 +143,7 @@ func (v *Voter) proposeMember(kind pb.ConfChangeType, m member, joins bool) erro
 		Changes: []*pb.ConfChangeSingle{{Type: kind.Enum(), NodeId: proto.Uint64(m.raftID())}},
 		Context: appendBool(appendMember(nil, m), joins),
 	}
-	if next := v.state.membership.after(0, kind, m, joins); len(next.voters) != len(v.state.voters) {
+	if next := v.members.after(0, kind, m, joins); len(next.voters) != len(v.members.voters) {
 		change.Context = appendVotersBatch(change.Context, time.Now().UnixMilli(), v.replicas(next.voters))
 	}
 	if err := v.node.ProposeConfChange(change); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
@@ -155,7 +155,7 @@ func (v *Voter) proposeMember(kind pb.ConfChangeType, m member, joins bool) erro
 // changeMembers applies a raft entry that changes the members. What this voter learnt of a newer
 // group, it keeps.
 func (v *Voter) changeMembers(e *pb.Entry) error {
-	if e.GetIndex() <= v.state.changed {
+	if e.GetIndex() <= v.members.changed {
 		return nil
 	}
 	change, m, joins, _, err := memberChange(e)
@@ -168,17 +168,17 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 		// state, which a start would otherwise refuse as that of another controller.
 		return nil
 	}
-	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)
+	v.store.state.membership = v.members.after(e.GetIndex(), kind, m, joins)
 	v.node.ApplyConfChange(change)
 	delete(v.silent, m)
 	delete(v.goals, m)
 	v.o.Logger.Info("the members of the metadata quorum changed", "nodeId", m.nodeID, "directory", m.directory,
-		"votes", kind == pb.ConfChangeAddNode, "follows", kind != pb.ConfChangeRemoveNode, "voters", len(v.state.voters))
+		"votes", kind == pb.ConfChangeAddNode, "follows", kind != pb.ConfChangeRemoveNode, "voters", len(v.members.voters))
 	// After a restart this voter must not go by who voted before.
-	if err := v.saveState(); err != nil {
+	if err := v.store.saveState(); err != nil {
 		return err // a note that is ahead of the state would pass for a rollback of the disk
 	}
-	return v.noteVoting()
+	return v.store.guard.writeVote(v.store.state)
 }
 
 // adoptChange applies an entry that changes the members before raft has committed it here, if
@@ -189,10 +189,10 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 // voters, of which no majority is left. The one that knows the new voters cannot win against it.
 func (v *Voter) adoptChange() error {
 	index := v.newer.changed
-	if index <= max(v.state.changed, v.applied.index) || index > v.raft.last {
+	if index <= max(v.members.changed, v.store.applied.index) || index > v.store.raft.last {
 		return nil
 	}
-	e, err := v.entry(index)
+	e, err := v.store.entry(index)
 	if err != nil || e.GetType() == pb.EntryNormal { // a later leader has replaced it elsewhere
 		return err
 	}
@@ -200,7 +200,7 @@ func (v *Voter) adoptChange() error {
 	if err != nil {
 		return err
 	}
-	next := v.state.membership.after(index, change.GetChanges()[0].GetType(), m, joins)
+	next := v.members.after(index, change.GetChanges()[0].GetType(), m, joins)
 	if !bytes.Equal(next.append(nil), v.newer.append(nil)) {
 		return nil
 	}
@@ -227,14 +227,14 @@ func memberChange(e *pb.Entry) (change *pb.ConfChangeV2, m member, joins bool, b
 // greet has the leader take in another voter that said hello: as a learner if it is no member, or
 // at its new address. joins says that the other wants to vote.
 func (v *Voter) greet(m member, joins bool) error {
-	if known, ok := v.state.find(m.raftID()); ok && known != m {
+	if known, ok := v.members.find(m.raftID()); ok && known != m {
 		return nil // raft would take the two for one; the welcome stops the other
 	}
-	if !v.state.contains(m) || joins && !slices.Contains(v.state.joining, m) && !slices.Contains(v.state.voters, m) {
+	if !v.members.contains(m) || joins && !slices.Contains(v.members.joining, m) && !slices.Contains(v.members.voters, m) {
 		return v.proposeMember(pb.ConfChangeAddLearnerNode, m, joins)
 	}
 	named := v.log.view().voters
-	if voters := v.replicas(v.state.voters); !sameVoters(named, voters) {
+	if voters := v.replicas(v.members.voters); !sameVoters(named, voters) {
 		err := v.node.Propose(appendVotersBatch(nil, time.Now().UnixMilli(), voters))
 		if err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 			return fmt.Errorf("propose the addresses of the voters: %w", err)
@@ -251,7 +251,7 @@ func (v *Voter) noteSilence() {
 		return
 	}
 	v.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if m, ok := v.state.find(id); !ok || p.RecentActive {
+		if m, ok := v.members.find(id); !ok || p.RecentActive {
 			delete(v.silent, m)
 		} else {
 			v.silent[m]++
@@ -264,7 +264,7 @@ func (v *Voter) noteSilence() {
 
 // missingVoters is Missing for the driver. It returns a new slice.
 func (v *Voter) missingVoters() (missing []int32) {
-	for _, m := range v.state.voters {
+	for _, m := range v.members.voters {
 		if v.silent[m] > ticksPerElection {
 			missing = append(missing, m.nodeID)
 		}
@@ -296,20 +296,20 @@ const replaceTicks = 5 * ticksPerElection
 // which leaves all that respond, and the learner is promoted by a second change. The membership
 // says that it joins, so any leader can make that change.
 func (v *Voter) tendLearners() error {
-	if v.leading == 0 || len(v.state.learners) == 0 {
+	if v.leading == 0 || len(v.members.learners) == 0 {
 		return nil
 	}
 	most := int(observerSession / (v.o.ElectionTimeout / ticksPerElection))
-	for _, m := range v.state.learners {
-		replaced := v.silent[m] > ticksPerElection && slices.ContainsFunc(slices.Concat(v.state.voters, v.state.learners), func(o member) bool {
+	for _, m := range v.members.learners {
+		replaced := v.silent[m] > ticksPerElection && slices.ContainsFunc(slices.Concat(v.members.voters, v.members.learners), func(o member) bool {
 			return o.nodeID == m.nodeID && v.silent[o] == 0
 		})
 		if (replaced || v.silent[m] > most) && v.mayChangeMembers() {
 			return v.proposeMember(pb.ConfChangeRemoveNode, m, false)
 		}
 	}
-	for _, m := range v.state.joining {
-		old, taken := v.state.voterOn(m.nodeID)
+	for _, m := range v.members.joining {
+		old, taken := v.members.voterOn(m.nodeID)
 		if v.silent[m] > ticksPerElection || taken && v.silent[old] <= replaceTicks {
 			delete(v.goals, m) // it has to catch up again after the wait
 			continue
@@ -332,7 +332,7 @@ func (v *Voter) caughtUp(m member) bool {
 	if asked && v.progress(m) >= goal {
 		return true
 	}
-	v.goals[m] = v.applied.index
+	v.goals[m] = v.store.applied.index
 	return false
 }
 

@@ -232,8 +232,8 @@ func TestForgottenLearner(t *testing.T) {
 		n.stop()
 		time.Sleep(observerSession + time.Minute)
 		leader, _ := c.leader(-1)
-		if !leader.voter.state.isAlone(leader.voter.self) {
-			t.Errorf("the members are %+v", leader.voter.state.membership)
+		if !leader.voter.store.state.isAlone(leader.voter.self) {
+			t.Errorf("the members are %+v", leader.voter.store.state.membership)
 		}
 		c.propose(1)
 		n.start()

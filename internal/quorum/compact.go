@@ -15,7 +15,7 @@ import (
 func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) error) error {
 	// A replay passes offsets that raft's log no longer has after a repair or a takeover.
 	tooEarly := false
-	if err := v.call(context.Background(), func() error { tooEarly = id.EndOffset < v.state.base.offset; return nil }); err != nil || tooEarly {
+	if err := v.call(context.Background(), func() error { tooEarly = id.EndOffset < v.store.state.base.offset; return nil }); err != nil || tooEarly {
 		return err
 	}
 	saved, err := v.log.saveSnapshot(id, time.Now().UnixMilli(), write)
@@ -24,8 +24,8 @@ func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) 
 	}
 	ran := v.call(context.Background(), func() error {
 		var mark raftMark
-		if mark, err = v.markAt(id); err == nil {
-			err = v.compact(id, mark)
+		if mark, err = v.store.markAt(id); err == nil {
+			err = v.store.compact(id, mark)
 			return err
 		}
 		return nil
@@ -36,39 +36,39 @@ func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) 
 // LacksSnapshot reports whether another node waits for a snapshot that is still to be written. So
 // it is after this voter has gone on from the log of Apache Kafka, and when the newest one or the
 // metadata log is corrupt. After a repair this voter needs one itself.
-func (v *Voter) LacksSnapshot() bool { return v.raft.lacking.Load() }
+func (v *Voter) LacksSnapshot() bool { return v.store.raft.lacking.Load() }
 
 // compact deletes the raft entries up to the last snapshot but one. The new snapshot, id, ends at
 // mark; followers that need deleted entries get it instead. An error means that the disk failed.
-func (v *Voter) compact(id SnapshotID, mark raftMark) error {
-	if err := v.saveMark(); err != nil {
+func (vs *voterStore) compact(id SnapshotID, mark raftMark) error {
+	if err := vs.saveMark(); err != nil {
 		return err
 	}
-	s := v.state
+	s := vs.state
 	if s.snapshot.index > s.base.index {
 		s.base = s.snapshot
 	}
 	s.snapshot = mark
-	v.raft.lacking.Store(false)
-	if err := v.saveState(); err != nil {
+	vs.raft.lacking.Store(false)
+	if err := vs.saveState(); err != nil {
 		return err
 	}
-	if err := v.raft.release(); err != nil {
+	if err := vs.raft.release(); err != nil {
 		return err
 	}
-	v.raft.log.ExpireQuarantine()
-	return v.log.adopt(id)
+	vs.raft.log.ExpireQuarantine()
+	return vs.log.adopt(id)
 }
 
 // markAt returns the raft entry at whose end a snapshot ends.
-func (v *Voter) markAt(id SnapshotID) (raftMark, error) {
-	at := v.state.base
-	if s := v.state.snapshot; s.index > at.index && s.offset <= id.EndOffset {
+func (vs *voterStore) markAt(id SnapshotID) (raftMark, error) {
+	at := vs.state.base
+	if s := vs.state.snapshot; s.index > at.index && s.offset <= id.EndOffset {
 		at = s
 	}
 	at.epoch = id.Epoch
 	found := errors.New("found")
-	err := v.raft.walk(at.index, v.applied.index, func(e *pb.Entry) error {
+	err := vs.raft.walk(at.index, vs.applied.index, func(e *pb.Entry) error {
 		if at.offset >= id.EndOffset {
 			return found
 		}

@@ -254,8 +254,8 @@ func replaceEntries(t *testing.T, at int) bool {
 	next.stop()
 	var last, lastTerm, term uint64
 	err := n.voter.call(t.Context(), func() (err error) {
-		last, term = n.voter.raft.last, n.voter.state.term
-		lastTerm, err = n.voter.raft.Term(last)
+		last, term = n.voter.store.raft.last, n.voter.store.state.term
+		lastTerm, err = n.voter.store.raft.Term(last)
 		return err
 	})
 	if err != nil {

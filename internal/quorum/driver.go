@@ -49,14 +49,14 @@ func (v *Voter) drive() (err error) {
 		}
 		v.publishIntroduction()
 		v.updateStatus()
-		if len(v.state.voters) > 1 {
+		if len(v.members.voters) > 1 {
 			lease.Reset(v.leaseTime())
 		} else { // nobody else can lead
 			lease.Stop()
 		}
 		// A lone leader has nothing to time. A lone voter may need ticks to get elected: raft
 		// refuses to campaign at a start that has changes of the members to apply.
-		if needed := !v.state.isAlone(v.self) || v.leading == 0; needed != ticks {
+		if needed := !v.members.isAlone(v.self) || v.leading == 0; needed != ticks {
 			if ticks = needed; ticks {
 				ticker.Reset(tick)
 			} else {
@@ -70,7 +70,7 @@ func (v *Voter) drive() (err error) {
 				return err
 			}
 		case <-v.stop:
-			return errors.Join(v.saveMark(), v.leaveAll())
+			return errors.Join(v.store.saveMark(), v.store.appendUnapplied())
 		}
 	}
 }
@@ -78,8 +78,13 @@ func (v *Voter) drive() (err error) {
 // begin begins the roll call if the group is founded, and else finds out who the voters are.
 func (v *Voter) begin() error {
 	v.rollCall = newRollCall(v.o.RollCallTimeout)
-	if v.state.founded() {
-		if !v.state.isAlone(v.self) {
+	for _, r := range slices.Concat(v.store.formatted, v.o.Voters) {
+		if !r.DirectoryID.IsZero() {
+			v.learn(member{r.NodeID, r.DirectoryID})
+		}
+	}
+	if v.members.founded() {
+		if !v.members.isAlone(v.self) {
 			v.sayHello()
 		}
 		return v.tryStartRaft()
@@ -87,7 +92,7 @@ func (v *Voter) begin() error {
 	if _, ok := v.known[v.self.nodeID]; !ok {
 		v.learn(v.self)
 	}
-	if v.o.Belongs && !v.copied {
+	if v.o.Belongs && !v.store.copied {
 		v.o.Logger.Warn("this node has partitions and no metadata log: waiting for the controllers that have it. If all have lost it, bring back a copy for more than half of them",
 			"dir", v.log.dir)
 	}
@@ -104,8 +109,8 @@ func (v *Voter) startRaft() error {
 		ID:                        v.self.raftID(),
 		ElectionTick:              ticksPerElection,
 		HeartbeatTick:             1,
-		Storage:                   v.raft,
-		Applied:                   v.applied.index,
+		Storage:                   v.store.raft,
+		Applied:                   v.store.applied.index,
 		MaxSizePerMsg:             1 << 20,
 		MaxInflightMsgs:           64,
 		CheckQuorum:               true,
@@ -118,7 +123,7 @@ func (v *Voter) startRaft() error {
 		return err
 	}
 	v.node = node
-	if v.state.voters[0] == v.self {
+	if v.members.voters[0] == v.self {
 		// One voter tries to get elected at once, and again while the others start. If there is a
 		// leader, they refuse it.
 		v.hurry = newHurry(0)
@@ -191,14 +196,19 @@ func (v *Voter) putBack(proposals []proposal) {
 
 // ready does what raft asks for, in the order that raft requires.
 func (v *Voter) ready(rd raft.Ready) error {
-	if err := v.persist(&rd); err != nil {
+	began := time.Now()
+	newTerm, err := v.store.persist(&rd, v.publishTransfer)
+	if err != nil {
 		return err
+	}
+	if newTerm {
+		v.patience = min(int(time.Since(began)*ticksPerElection/v.o.ElectionTimeout), maxPatience)
 	}
 	if rd.SoftState != nil {
 		v.leader, v.leading = rd.SoftState.Lead, 0
 		v.metrics.proposed = nil
 		if rd.SoftState.RaftState == raft.StateLeader {
-			v.leading = v.state.term
+			v.leading = v.store.state.term
 		}
 	}
 	v.publishIntroduction()
@@ -208,86 +218,34 @@ func (v *Voter) ready(rd raft.Ready) error {
 	return v.apply(rd.CommittedEntries)
 }
 
-// persist writes what raft must not forget. Raft's messages may leave only after that. The state
-// file comes last: its commit index counts the entries that are written here, and not the ones that
-// they replace.
-func (v *Voter) persist(rd *raft.Ready) error {
-	began, changed, newTerm := time.Now(), false, false
-	if hard := rd.HardState; !raft.IsEmptyHardState(hard) {
-		newTerm = hard.GetTerm() != v.state.term
-		// The commit index alone is not worth a write: raft finds it again.
-		changed = newTerm || hard.GetVote() != v.state.vote
-		v.state.term, v.state.vote, v.state.commit = hard.GetTerm(), hard.GetVote(), hard.GetCommit()
-	}
-	if !raft.IsEmptySnap(rd.Snapshot) {
-		if err := v.install(rd.Snapshot); err != nil {
-			return err
+// apply appends committed entries to the metadata log, and shows them to its readers.
+func (v *Voter) apply(entries []*pb.Entry) error {
+	proposed := 0 // how many of them came from Propose
+	batches, err := v.store.apply(entries, func(e *pb.Entry) error {
+		if e.GetType() != pb.EntryNormal {
+			return v.changeMembers(e)
 		}
-	}
-	if len(rd.Entries) > 0 {
-		if err := v.raft.append(rd.Entries); err != nil {
-			return err
+		if len(e.GetData()) > 0 && e.GetTerm() == v.leading && v.hasBegunEpoch() {
+			proposed++
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	if changed {
-		if err := v.saveState(); err != nil {
-			return err
-		}
+	if err := v.show(batches); err != nil {
+		return err
 	}
-	if newTerm {
-		if err := errors.Join(v.saveQuorumState(), v.noteVoting()); err != nil {
-			return err
-		}
-		v.patience = min(int(time.Since(began)*ticksPerElection/v.o.ElectionTimeout), maxPatience)
+	v.metrics.committed(proposed)
+	if v.store.applied.index-v.store.state.mark.index >= markEvery {
+		return v.store.saveMark()
 	}
 	return nil
 }
 
-// apply appends committed entries to the metadata log, and shows them to its readers.
-func (v *Voter) apply(entries []*pb.Entry) error {
-	if len(entries) > 0 {
-		if err := v.dropCopy(bootstrapID); err != nil {
-			return err
-		}
-	}
-	var batches []byte
-	applied, ours := v.applied, 0
-	for _, e := range entries {
-		if e.GetType() != pb.EntryNormal {
-			if err := v.changeMembers(e); err != nil {
-				return err
-			}
-		}
-		batch, err := materialise(e, applied.offset)
-		if err != nil {
-			return err
-		}
-		count, err := batchCount(e)
-		if err != nil {
-			return err
-		}
-		if applied.index, applied.term = e.GetIndex(), e.GetTerm(); count > 0 {
-			applied.offset, applied.epoch = applied.offset+count, int32(e.GetTerm())
-		}
-		batches = append(batches, batch...)
-		if count > 0 && e.GetType() == pb.EntryNormal && e.GetTerm() == v.leading && e.GetTerm() == uint64(v.log.view().leader.epoch) {
-			ours++
-		}
-	}
-	if len(batches) > 0 {
-		if _, err := v.log.log.AppendAsFollower(batches); err != nil {
-			return fmt.Errorf("append to %s: %w", v.log.dir, err)
-		}
-	}
-	v.applied = applied
-	if err := v.show(batches); err != nil {
-		return err
-	}
-	v.metrics.committed(ours)
-	if v.applied.index-v.state.mark.index >= markEvery {
-		return v.saveMark()
-	}
-	return nil
+// hasBegunEpoch reports whether this voter leads, and has applied the LeaderChange of its epoch.
+func (v *Voter) hasBegunEpoch() bool {
+	return v.leading != 0 && uint64(v.log.view().leader.epoch) == v.leading
 }
 
 // show lets readers see the batches that were just appended, and the leader that they name.
@@ -298,8 +256,8 @@ func (v *Voter) show(batches []byte) error {
 		return err
 	}
 	// The log may begin behind the LeaderChange of its last epoch: a snapshot covers that record.
-	if epoch := v.applied.epoch; leader.epoch < epoch && uint64(epoch) == v.state.term {
-		if m, ok := v.state.find(v.leader); ok {
+	if epoch := v.store.applied.epoch; leader.epoch < epoch && uint64(epoch) == v.store.state.term {
+		if m, ok := v.members.find(v.leader); ok {
 			leader = leadership{id: m.nodeID, epoch: epoch, offset: -1}
 		}
 	}
@@ -324,11 +282,11 @@ func (v *Voter) announce() error {
 		return nil
 	}
 	v.announced = v.leading
-	voters := v.replicas(v.state.voters)
+	voters := v.replicas(v.members.voters)
 	if sameVoters(v.log.view().voters, voters) {
 		voters = nil
 	}
-	return v.node.Propose(appendLeaderChange(nil, time.Now().UnixMilli(), v.self.nodeID, v.state.voters, voters))
+	return v.node.Propose(appendLeaderChange(nil, time.Now().UnixMilli(), v.self.nodeID, v.members.voters, voters))
 }
 
 // tick tells raft that a tick has passed. A voter that is in no group, or does not hear from the
@@ -360,8 +318,8 @@ func (v *Voter) tick() error {
 // isNamed reports whether the metadata log names the address of this voter. It does not name one
 // that has no vote. Of those, one that wants to vote has to say so.
 func (v *Voter) isNamed() bool {
-	if !slices.Contains(v.state.voters, v.self) {
-		return !v.joins() || slices.Contains(v.state.joining, v.self)
+	if !slices.Contains(v.members.voters, v.self) {
+		return !v.joins() || slices.Contains(v.members.joining, v.self)
 	}
 	return slices.ContainsFunc(v.log.view().voters, func(r Replica) bool {
 		return r.NodeID == v.self.nodeID && slices.Equal(r.Endpoints, v.o.Endpoints)

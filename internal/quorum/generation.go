@@ -31,11 +31,11 @@ func (v *Voter) checkGeneration(from member, group *membership) (outdated bool, 
 	if !group.founded() {
 		return false, nil
 	}
-	unused := v.state.changed == 0 && v.raft.last == 0 // see the end of welcome
-	if v.state.founded() && !unused && group.generation() > v.state.generation() {
-		return false, v.bar(supersededFile, fmt.Sprintf("controller %d belongs to a quorum that has replaced the one of this controller (ottla quorum recover)", from.nodeID))
+	unused := v.members.changed == 0 && v.store.raft.last == 0 // see the end of welcome
+	if v.members.founded() && !unused && group.generation() > v.members.generation() {
+		return false, v.store.guard.bar(supersededFile, fmt.Sprintf("controller %d belongs to a quorum that has replaced the one of this controller (ottla quorum recover)", from.nodeID))
 	}
-	if group.generation() >= max(v.state.generation(), v.newer.generation()) {
+	if group.generation() >= max(v.members.generation(), v.newer.generation()) {
 		return false, nil
 	}
 	if v.outdated != from {
@@ -49,11 +49,11 @@ func (v *Voter) checkGeneration(from member, group *membership) (outdated bool, 
 // checkRollback returns the error that ends this voter if a message proves that it has lost entries
 // that it acknowledged. A leader's heartbeat commits no more than the receiver has acknowledged.
 func (v *Voter) checkRollback(m *pb.Message) error {
-	if m.GetType() != pb.MsgHeartbeat || m.GetCommit() <= v.raft.last || m.GetTerm() < v.node.BasicStatus().GetTerm() {
+	if m.GetType() != pb.MsgHeartbeat || m.GetCommit() <= v.store.raft.last || m.GetTerm() < v.node.BasicStatus().GetTerm() {
 		return nil
 	}
-	return v.bar(rolledBackFile, fmt.Sprintf("%s is an old copy, as after a restore from a backup or a disk snapshot: raft's log ends at entry %d, and this controller has acknowledged entry %d",
-		v.log.dir, v.raft.last, m.GetCommit()))
+	return v.store.guard.bar(rolledBackFile, fmt.Sprintf("%s is an old copy, as after a restore from a backup or a disk snapshot: raft's log ends at entry %d, and this controller has acknowledged entry %d",
+		v.log.dir, v.store.raft.last, m.GetCommit()))
 }
 
 // Either file in raftDir bars the voter from starting. It holds the reason, as text. Without it the
@@ -64,40 +64,40 @@ const (
 )
 
 // bar records why this voter must not vote again, and returns the error that says so.
-func (v *Voter) bar(file, reason string) error {
-	err := vfs.WriteFileAtomic(v.o.FS, filepath.Join(v.log.dir, raftDir, file), []byte(reason+"\n"))
-	return errors.Join(v.barredError(file, reason), err)
+func (g *voteGuard) bar(file, reason string) error {
+	err := vfs.WriteFileAtomic(g.o.FS, filepath.Join(g.dir, raftDir, file), []byte(reason+"\n"))
+	return errors.Join(g.barredError(file, reason), err)
 }
 
-// checkBarred returns the error of bar if that file is in the metadata log's directory, dir.
-func (v *Voter) checkBarred(dir, file string) error {
-	reason, err := vfs.ReadFile(v.o.FS, filepath.Join(dir, raftDir, file))
+// checkBarred returns the error of bar if that file exists.
+func (g *voteGuard) checkBarred(file string) error {
+	reason, err := vfs.ReadFile(g.o.FS, filepath.Join(g.dir, raftDir, file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return v.barredError(file, strings.TrimSpace(string(reason)))
+	return g.barredError(file, strings.TrimSpace(string(reason)))
 }
 
-func (v *Voter) barredError(file, reason string) error {
+func (g *voteGuard) barredError(file, reason string) error {
 	if file == rolledBackFile {
-		return fmt.Errorf("%s. So this controller must not vote: it could undo what was committed. %s", reason, v.goOnWithout())
+		return fmt.Errorf("%s. So this controller must not vote: it could undo what was committed. %s", reason, g.goOnWithout())
 	}
 	return fmt.Errorf("%s. So this controller must not vote: there would be two quorums. To join the new one: %s, and run: ottla quorum add %d",
-		reason, v.startAsNew(), v.self.nodeID)
+		reason, g.startAsNew(), g.o.NodeID)
 }
 
 // startAsNew says how this node becomes a new member of the quorum, and keeps its partitions.
-func (v *Voter) startAsNew() string {
-	return fmt.Sprintf("run ottla quorum forget-vote %s, start the node with --format-new %s", v.o.Dir, v.o.Dir)
+func (g *voteGuard) startAsNew() string {
+	return fmt.Sprintf("run ottla quorum forget-vote %s, start the node with --format-new %s", g.o.Dir, g.o.Dir)
 }
 
 // greetMissing has a leader say hello to the voters that do not respond, once each election
 // timeout. Such a voter may have begun the next generation, and then says so.
 func (v *Voter) greetMissing() {
-	for _, m := range v.state.voters {
+	for _, m := range v.members.voters {
 		if ticks := v.silent[m]; ticks > 0 && ticks%ticksPerElection == 0 {
 			v.sayHelloTo(m)
 		}

@@ -32,8 +32,15 @@ func (v *Voter) learn(m member) { v.known[m.nodeID] = m.directory }
 // voter that is not among the configured ones founds nothing, nor does one with a copy of a
 // metadata log, or with partitions: they show that there is a group.
 func (v *Voter) found() error {
-	if v.copied {
-		return v.inherit()
+	if v.store.copied {
+		known, index, isBest := v.store.inheritance.decide()
+		if !isBest {
+			return nil
+		}
+		if err := v.store.inherit(known, index); err != nil {
+			return err
+		}
+		return v.startRaft()
 	}
 	if v.o.Belongs {
 		return nil
@@ -69,12 +76,12 @@ func duplicateRaftID(group []member) int {
 
 // belongTo makes this voter, which has no group yet, a member of one.
 func (v *Voter) belongTo(group membership, how string) error {
-	v.state.membership = group
-	if err := v.saveState(); err != nil {
+	v.store.state.membership = group
+	if err := v.store.saveState(); err != nil {
 		return err
 	}
 	v.o.Logger.Info(how, "voters", len(group.voters), "votes", slices.Contains(group.voters, v.self))
-	clear(v.offers)
+	v.store.inheritance.end()
 	return v.tryStartRaft()
 }
 
@@ -148,12 +155,10 @@ func appendBool(b []byte, yes bool) []byte {
 // introduction returns what this voter tells of itself and the group. The driver changes nothing
 // that it refers to.
 func (v *Voter) introduction() introduction {
-	i := introduction{group: v.state.membership, joins: v.joins(), copied: v.copied || v.o.Belongs, who: v.replicas(append([]member{v.self}, v.state.voters...))}
-	i.standing = v.standing()
-	if own, ok := v.offers[v.self.nodeID]; ok {
-		i.offer = &own
+	return introduction{
+		group: *v.members, joins: v.joins(), copied: v.store.copied || v.o.Belongs, offer: v.store.inheritance.own(),
+		who: v.replicas(append([]member{v.self}, v.members.voters...)), standing: v.store.standing(),
 	}
-	return i
 }
 
 // introduce returns the body of this voter's hellos and welcomes.
@@ -174,11 +179,11 @@ func (v *Voter) publishIntroduction() {
 // it ran, an administrator has removed it, and it does not undo that. The exception is a vote that
 // goes to another directory with its node id.
 func (v *Voter) joins() bool {
-	_, inherits := v.offers[v.self.nodeID]
-	if !v.o.Join && !inherits || slices.Contains(v.state.voters, v.self) {
+	wantsVote := v.o.Join || v.store.inheritance.own() != nil
+	if !wantsVote || slices.Contains(v.members.voters, v.self) {
 		return false
 	}
-	return !v.readiness.voted || slices.ContainsFunc(slices.Concat(v.state.voters, v.state.joining), func(m member) bool { return m.nodeID == v.self.nodeID })
+	return !v.readiness.voted || slices.ContainsFunc(slices.Concat(v.members.voters, v.members.joining), func(m member) bool { return m.nodeID == v.self.nodeID })
 }
 
 // sayHello tells the others who this voter is, where it listens, and what it knows of the group.
@@ -217,12 +222,10 @@ func (v *Voter) meet(m *message) (i introduction, ok bool) {
 			v.places[o] = r.Endpoints
 		}
 	}
-	if i.group.changed > max(v.state.changed, v.newer.changed) {
+	if i.group.changed > max(v.members.changed, v.newer.changed) {
 		v.newer = i.group
 	}
-	if len(v.offers) > 0 && i.offer != nil {
-		v.offers[m.from.nodeID] = *i.offer
-	}
+	v.store.inheritance.note(m.from.nodeID, i.offer)
 	return i, true
 }
 
@@ -260,33 +263,33 @@ func (v *Voter) welcome(m *message) error {
 		return err
 	}
 	switch {
-	case !group.founded() && !v.state.founded():
+	case !group.founded() && !v.members.founded():
 		if !i.copied {
 			v.learn(m.from)
 		}
 		return v.found()
-	case !group.founded() || group.changed < v.state.changed:
+	case !group.founded() || group.changed < v.members.changed:
 		return nil // the other is behind
 	case group.contains(v.self):
 		// A group that nobody has joined since it was founded has no log that could replace a copy.
-		if v.state.founded() || v.copied && group.changed == 0 {
+		if v.members.founded() || v.store.copied && group.changed == 0 {
 			return nil
 		}
 		return v.belongTo(group, "joined the metadata quorum")
 	}
 	if other, ok := group.find(v.self.raftID()); ok {
 		return fmt.Errorf("controller %d has the directory id %s as well: one directory was copied to two nodes. To join as a new controller: %s",
-			other.nodeID, other.directory, v.startAsNew())
+			other.nodeID, other.directory, v.store.guard.startAsNew())
 	}
 	if !v.stranger {
 		v.stranger = true
 		v.o.Logger.Info("the metadata quorum does not know this controller, which asks to follow it", "nodeId", v.self.nodeID, "directory", v.self.directory)
 	}
-	if v.state.founded() && v.state.changed == 0 && v.raft.last == 0 {
+	if v.members.founded() && v.members.changed == 0 && v.store.raft.last == 0 {
 		// The disk was emptied, and formatted with the directory ids of all controllers. So this
 		// voter founded a group that no other belongs to.
-		v.node, v.state.membership = nil, membership{}
-		return v.saveState()
+		v.node, v.store.state.membership = nil, membership{}
+		return v.store.saveState()
 	}
 	return nil
 }

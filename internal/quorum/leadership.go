@@ -25,7 +25,7 @@ func (v *Voter) leaderLost(node int32) {
 	// From now on this voter votes for another leader, and so do the others that noticed.
 	_ = v.node.ForgetLeader()
 	rank := 0 // among the others
-	for _, m := range v.state.voters {
+	for _, m := range v.members.voters {
 		if m == v.self {
 			break
 		}
@@ -97,7 +97,7 @@ func (v *Voter) transferLeadership(gone uint64) bool {
 	if v.leading == 0 {
 		return false
 	}
-	followers := slices.DeleteFunc(slices.Clone(v.state.voters), func(m member) bool {
+	followers := slices.DeleteFunc(slices.Clone(v.members.voters), func(m member) bool {
 		return m == v.self || m.raftID() == gone || time.Since(v.responded[m]) > v.o.ElectionTimeout
 	})
 	if len(followers) == 0 {
@@ -112,7 +112,7 @@ func (v *Voter) transferLeadership(gone uint64) bool {
 
 // raftIDOf returns the raft id of the voter on a node; 0 if that is no voter.
 func (v *Voter) raftIDOf(node int32) uint64 {
-	if m, ok := v.state.voterOn(node); ok {
+	if m, ok := v.members.voterOn(node); ok {
 		return m.raftID()
 	}
 	return raft.None
@@ -139,8 +139,7 @@ func (v *Voter) lapse() {
 // giveUpLapsed has raft begin anew, as a follower, if it still leads in an epoch that has lapsed.
 // Readers were told that this epoch is over, so the voter must not lead in it again.
 func (v *Voter) giveUpLapsed() error {
-	l := v.log.view().leader
-	if v.leading == 0 || uint64(l.epoch) != v.leading || l.id != NoLeader {
+	if !v.hasBegunEpoch() || v.log.view().leader.id != NoLeader {
 		return nil
 	}
 	v.leading, v.leader, v.metrics.proposed = 0, raft.None, nil

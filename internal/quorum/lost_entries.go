@@ -34,14 +34,14 @@ func (e *holeError) isTornWrite() bool { return e.group <= e.want }
 //
 // It must run before the log is opened. The saved commit index lags, and recovery takes corruption
 // after it for a torn write, and truncates the proof.
-func (v *Voter) checkEntriesKept(dir string, s *raftState, quorum *quorumState) error {
-	isOlderCopy, hasOtherWriter := v.leastTerm > 0, quorum != nil && uint64(max(0, quorum.LeaderEpoch)) > s.term
+func (g *voteGuard) checkEntriesKept(dir string, s *raftState, quorum *quorumState) error {
+	isOlderCopy, hasOtherWriter := g.leastTerm > 0, quorum != nil && s.precedes(quorum.LeaderEpoch)
 	if !s.founded() || isOlderCopy || hasOtherWriter { // the voter continues from the metadata log
 		return nil
 	}
-	err := findHole(v.o.FS, dir, s.mark.index)
+	err := findHole(g.o.FS, dir, s.mark.index)
 	if errors.Is(err, errLostEntries) {
-		return v.forgot("%w", err)
+		return g.forgot("%w", err)
 	}
 	return err
 }

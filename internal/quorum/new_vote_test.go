@@ -33,7 +33,7 @@ func startPromotion(t *testing.T, seed uint64, deaf bool) (c *cluster, leader, k
 	c.oneWay(added, leader, !deaf)
 	v := leader.voter
 	err := v.call(context.Background(), func() error {
-		at = logEnd{v.state.term, v.raft.last + 1}
+		at = logEnd{v.store.state.term, v.store.raft.last + 1}
 		return v.proposeMember(pb.ConfChangeAddNode, member{added.id, added.dir}, false)
 	})
 	if err != nil {

@@ -52,8 +52,8 @@ func decodeQuorumState(b []byte) (quorumState, error) {
 	return q, nil
 }
 
-func (v *Voter) saveQuorumState() error {
-	return saveQuorumState(v.o.FS, v.log.dir, quorumState{LeaderID: NoLeader, LeaderEpoch: int32(v.state.term), VotedID: NoLeader})
+func (vs *voterStore) saveQuorumState() error {
+	return saveQuorumState(vs.o.FS, vs.log.dir, quorumState{LeaderID: NoLeader, LeaderEpoch: int32(vs.state.term), VotedID: NoLeader})
 }
 
 func saveQuorumState(fs vfs.FS, dir string, q quorumState) error {

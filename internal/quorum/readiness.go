@@ -56,13 +56,13 @@ func (v *Voter) Status() Status {
 
 // updateStatus computes the result of [Voter.Status]. The driver calls it after each turn.
 func (v *Voter) updateStatus() {
-	r, votes := &v.readiness, slices.Contains(v.state.voters, v.self)
+	r, votes := &v.readiness, slices.Contains(v.members.voters, v.self)
 	if v.leader != raft.None {
 		r.leaderless = time.Time{}
 	} else if r.leaderless.IsZero() {
 		r.leaderless = time.Now()
 	}
-	s := Status{PeersRespond: v.leader != raft.None, NoVote: v.state.founded() && !votes}
+	s := Status{PeersRespond: v.leader != raft.None, NoVote: v.members.founded() && !votes}
 	if !r.started {
 		s.Pending = v.pendingStart()
 		s.PeersRespond = s.PeersRespond || len(v.contacts.onlyOutbound(v.otherVoters())) > 0
@@ -71,7 +71,7 @@ func (v *Voter) updateStatus() {
 		s.Pending = noLeaderKnown
 	}
 	r.voted = r.voted || votes && v.hasCaughtUp()
-	_, idVotes := v.state.voterOn(v.self.nodeID)
+	_, idVotes := v.members.voterOn(v.self.nodeID)
 	s.OtherDirectory, s.Joins = idVotes && !votes, v.joins()
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -82,7 +82,7 @@ const noLeaderKnown = "it knows no active controller"
 
 // pendingStart returns what this voter's start waits for; empty if it is complete.
 func (v *Voter) pendingStart() string {
-	if !v.state.founded() {
+	if !v.members.founded() {
 		return "it is not a member of the metadata quorum yet, which takes an active controller, or all controllers of a new cluster"
 	}
 	others := v.otherVoters()
@@ -107,9 +107,9 @@ func (v *Voter) pendingStart() string {
 // hasCaughtUp reports whether this voter has applied an entry of the current leader, and all that
 // the leader's log had at its latest hello or welcome.
 func (v *Voter) hasCaughtUp() bool {
-	leader, known := v.state.find(v.leader)
-	applied := logEnd{v.applied.term, v.applied.index}
-	return known && applied.term == v.state.term && (leader == v.self || applied.compare(v.contacts.get(leader.nodeID).last) >= 0)
+	leader, known := v.members.find(v.leader)
+	applied := logEnd{v.store.applied.term, v.store.applied.index}
+	return known && applied.term == v.store.state.term && (leader == v.self || applied.compare(v.contacts.get(leader.nodeID).last) >= 0)
 }
 
 const addressAdvice = "after a change of address, DNS caches have to expire. If it lasts, check advertised.listeners and the network"
@@ -121,10 +121,10 @@ func (v *Voter) unreachableFrom(nodes []int32) string {
 
 // newestVoters returns the voters of the newest membership that this voter knows of.
 func (v *Voter) newestVoters() []member {
-	if v.newer.changed > v.state.changed {
+	if v.newer.changed > v.members.changed {
 		return v.newer.voters
 	}
-	return v.state.voters
+	return v.members.voters
 }
 
 // otherVoters returns the node ids of newestVoters, except for this node's.

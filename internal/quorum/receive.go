@@ -80,7 +80,7 @@ func (v *Voter) receiveRaft(m *message) error {
 	}
 	// A voter may have been added by an entry that this one does not have yet, or does not know to
 	// be committed. Its vote may be needed for that.
-	if !v.state.contains(m.from) && !v.newer.contains(m.from) {
+	if !v.members.contains(m.from) && !v.newer.contains(m.from) {
 		v.send(m.from, welcomeKind, v.introduce()) // it learns that it is no member
 		return nil
 	}
@@ -89,10 +89,10 @@ func (v *Voter) receiveRaft(m *message) error {
 		v.senseless(m, err)
 		return nil
 	}
-	if err := cmp.Or(v.checkRollback(rm), v.checkCommitted(m.from, rm)); err != nil {
+	if err := cmp.Or(v.checkRollback(rm), v.store.checkCommitted(m.from, rm)); err != nil {
 		return err
 	}
-	if slices.Contains(v.state.voters, m.from) {
+	if slices.Contains(v.members.voters, m.from) {
 		v.stall.heard[m.from] = time.Now()
 		if rm.GetType() == pb.MsgHeartbeatResp || rm.GetType() == pb.MsgAppResp {
 			v.responded[m.from] = time.Now()
@@ -119,7 +119,7 @@ func (v *Voter) sendRaft(rm *pb.Message) {
 	if v.rollCall.forbids(rm) {
 		return
 	}
-	to, ok := v.state.find(rm.GetTo())
+	to, ok := v.members.find(rm.GetTo())
 	if !ok {
 		if to, ok = v.newer.find(rm.GetTo()); !ok {
 			return

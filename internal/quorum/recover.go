@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -15,9 +14,9 @@ import (
 	"ottla/internal/storage"
 )
 
-// How a voter continues after a stop or a crash. Raft's log and the state file hold what this voter
-// confirmed to others: both are synced before a message leaves. The metadata log follows from them.
-// So it is cut to the last mark, up to which it is surely on disk, and built again from there.
+// How a [voterStore] opens after a stop or a crash. Raft's log and the state file hold what this
+// voter acknowledged to others. The metadata log follows from them. So it is truncated to the last
+// mark, up to which it was synced, and built again from there.
 //
 // The metadata log may be another program's, or a broker's copy: see takeover.go.
 
@@ -27,30 +26,30 @@ const (
 	quorumStateFile = "quorum-state"
 )
 
-func (v *Voter) recoverAll() error {
-	dir := filepath.Join(v.o.Dir, Topic+"-0")
-	if err := v.checkOptions(); err != nil {
+// open opens the files of a voter that is going to vote, unless the guard refuses that.
+func (vs *voterStore) open() error {
+	if err := vs.checkOptions(); err != nil {
 		return err
 	}
-	if err := cmp.Or(v.checkBarred(dir, supersededFile), v.checkBarred(dir, rolledBackFile)); err != nil {
+	if err := cmp.Or(vs.guard.checkBarred(supersededFile), vs.guard.checkBarred(rolledBackFile)); err != nil {
 		return err
 	}
-	state, err := readState(v.o.FS, dir)
+	state, err := readState(vs.o.FS, vs.guard.dir)
 	if errors.Is(err, errNoVotes) {
-		return v.forgot("%w", err)
+		return vs.guard.forgot("%w", err)
 	}
 	if err != nil {
 		return err
 	}
-	if err := v.checkVotes(dir, state); err != nil {
+	if err := vs.guard.checkVotes(state); err != nil {
 		return err
 	}
-	return v.openLogs(dir, state)
+	return vs.openLogs(vs.guard.dir, state)
 }
 
 // openLogs opens the metadata log in dir and raft's log. state is nil if there is no state file.
-func (v *Voter) openLogs(dir string, state *raftState) error {
-	quorum, err := readQuorumState(v.o.FS, dir)
+func (vs *voterStore) openLogs(dir string, state *raftState) error {
+	quorum, err := readQuorumState(vs.o.FS, dir)
 	if err != nil {
 		return err
 	}
@@ -58,162 +57,177 @@ func (v *Voter) openLogs(dir string, state *raftState) error {
 	if state != nil {
 		synced = state.mark.offset
 	}
+	// Without a group, raft's log cannot fill the metadata log again. So its files are checked as
+	// they are, before recovery can take corruption for a torn write and truncate it.
 	if state == nil || !state.founded() {
-		if err := checkSound(v.o.FS, dir); err != nil {
+		if err := checkSound(vs.o.FS, dir); err != nil {
 			return err
 		}
 	}
-	if v.log, err = openMetaLog(v.o.FS, dir, v.o.Log, synced, v.o.Logger); err != nil {
+	if vs.log, err = openMetaLog(vs.o.FS, dir, vs.o.Log, synced, vs.o.Logger); err != nil {
 		return err
 	}
-	v.log.spareSnapshots = 1
-	if err := v.recoverRaft(dir, state, quorum); err != nil {
-		return errors.Join(err, v.log.close())
+	vs.log.spareSnapshots = 1
+	if err := vs.recoverRaft(dir, state, quorum); err != nil {
+		return errors.Join(err, vs.log.close())
 	}
 	return nil
 }
 
-func (v *Voter) checkOptions() error {
-	if v.self.raftID() == 0 || v.self.directory.IsReserved() {
-		return fmt.Errorf("directory.id %s in meta.properties of %s cannot be a voter's: format the directory again", v.self.directory, v.o.Dir)
+func (vs *voterStore) checkOptions() error {
+	if vs.self.raftID() == 0 || vs.self.directory.IsReserved() {
+		return fmt.Errorf("directory.id %s in meta.properties of %s cannot be a voter's: format the directory again", vs.self.directory, vs.o.Dir)
 	}
-	if len(v.o.Endpoints) == 0 {
-		return fmt.Errorf("controller %d has no controller listener: configure a listener that is one of controller.listener.names", v.self.nodeID)
+	if len(vs.o.Endpoints) == 0 {
+		return fmt.Errorf("controller %d has no controller listener: configure a listener that is one of controller.listener.names", vs.self.nodeID)
 	}
 	return nil
 }
 
-// recoverRaft opens raft's log, and cuts the metadata log to what follows from it.
-func (v *Voter) recoverRaft(dir string, state *raftState, quorum *quorumState) error {
+// recoverRaft opens raft's log, and truncates the metadata log to what follows from it.
+func (vs *voterStore) recoverRaft(dir string, state *raftState, quorum *quorumState) error {
 	var durable int64
 	if state != nil {
 		durable = int64(state.commit) + 1
-		if err := v.checkEntriesThere(filepath.Join(dir, raftDir), state); err != nil {
+		if err := vs.guard.checkEntriesThere(filepath.Join(dir, raftDir), state); err != nil {
 			return err
 		}
-		if err := v.checkEntriesKept(filepath.Join(dir, raftDir), state, quorum); err != nil {
+		if err := vs.guard.checkEntriesKept(filepath.Join(dir, raftDir), state, quorum); err != nil {
 			return err
 		}
 	}
-	log, err := openLog(v.o.FS, filepath.Join(dir, raftDir), raftDir, uuid.Zero, v.o.Log.raftConfig(), &v.o.Log, durable, v.o.Logger)
+	log, err := openLog(vs.o.FS, filepath.Join(dir, raftDir), raftDir, uuid.Zero, vs.o.Log.raftConfig(), &vs.o.Log, durable, vs.o.Logger)
 	if err != nil {
 		return err
 	}
-	v.state = state
+	vs.state = state
 	if state == nil || !state.founded() {
-		err = v.adoptLog(log, quorum)
+		err = vs.adoptLog(log, quorum)
 	} else {
-		err = v.continueLog(log, quorum)
+		err = vs.continueLog(log, quorum)
+	}
+	if err == nil {
+		if vs.state.term < vs.guard.leastTerm {
+			vs.state.term, vs.state.vote = vs.guard.leastTerm, 0
+		}
+		vs.applied = vs.state.mark
+		err = vs.showRecovered()
 	}
 	if err != nil {
-		return errors.Join(err, log.Close())
-	}
-	if v.state.term < v.leastTerm {
-		v.state.term, v.state.vote = v.leastTerm, 0
-	}
-	v.applied = v.state.mark
-	if err := v.showRecovered(); err != nil {
 		return errors.Join(err, log.Close())
 	}
 	return nil
 }
 
-func (v *Voter) openRaft(log *storage.Log) (err error) {
-	durable := int64(v.state.commit) + 1
+// openRaft reads raft's entries from log, and syncs them.
+func (vs *voterStore) openRaft(log *storage.Log) (err error) {
+	durable := int64(vs.state.commit) + 1
 	for _, d := range log.Integrity().Ranges {
-		if d.From < durable && d.To > int64(v.state.base.index)+1 && log.End().Offset >= durable {
-			return &damageError{filepath.Join(v.log.dir, raftDir), d.From, d.Reason}
+		// Corruption up to the base does not matter, since raft never reads those entries. After
+		// the commit index it may be a torn write. openRaftLog decides that, and also reports a log
+		// that ends before the commit index.
+		isNeeded := d.From < durable && d.To > int64(vs.state.base.index)+1
+		if isNeeded && log.End().Offset >= durable {
+			return &damageError{filepath.Join(vs.log.dir, raftDir), d.From, d.Reason}
 		}
 	}
-	if v.raft, err = openRaftLog(log, v.state); errors.Is(err, errLostEntries) {
-		return v.forgot("%w", err)
+	if vs.raft, err = openRaftLog(log, vs.state); errors.Is(err, errLostEntries) {
+		return vs.guard.forgot("%w", err)
 	}
 	if err != nil {
 		return err
 	}
 	// Raft acknowledges the entries and the vote that it starts with, and asks for no write. A
-	// killed process may have left them in the page cache only.
+	// killed process may have left them in the page cache only. Without these syncs, a power
+	// failure could make this voter forget them, and help to elect a leader that lacks the entries.
 	if err := log.Flush(log.End().Offset); err != nil {
 		return fmt.Errorf("flush raft's log: %w", err)
 	}
-	return v.o.FS.SyncDir(filepath.Join(v.log.dir, raftDir))
+	return vs.o.FS.SyncDir(filepath.Join(vs.log.dir, raftDir))
 }
 
-// continueLog goes on from a state file and raft's log.
-func (v *Voter) continueLog(log *storage.Log, quorum *quorumState) error {
-	s := v.state
-	if !s.contains(v.self) {
+// continueLog continues from a state file and raft's log.
+func (vs *voterStore) continueLog(log *storage.Log, quorum *quorumState) error {
+	s := vs.state
+	if !s.contains(vs.self) {
 		return fmt.Errorf("the raft state in %s belongs to other controllers than node %d with directory %s: it was copied or meta.properties "+
-			"was changed; bring back what was there", v.log.dir, v.self.nodeID, v.self.directory)
+			"was changed; bring back what was there", vs.log.dir, vs.self.nodeID, vs.self.directory)
 	}
 	if quorum == nil {
 		quorum = new(quorumState)
 	}
-	repaired, err := v.repairFromLog(log, quorum.LeaderEpoch)
+	repaired, err := vs.repairFromLog(log, quorum.LeaderEpoch)
 	if err != nil {
 		return err
 	}
-	if err := v.openRaft(log); err != nil {
+	if err := vs.openRaft(log); err != nil {
 		return err
 	}
-	v.raft.lacking.Store(repaired) // a new snapshot is the second copy again
-	if !slices.Contains(s.voters, v.self) && s.mark.index == 0 && quorum.LeaderEpoch <= int32(s.term) {
-		v.copied = true
-		if v.raft.last > 0 { // a crash came before raft's first entries replaced it
-			return v.dropCopy(bootstrapID)
+	vs.raft.lacking.Store(repaired) // a new snapshot is the second copy again
+	// A learner without a mark has synced nothing that came from raft. Its metadata log may still
+	// be the copy with which it joined. That does not follow from raft's log, so the checks below
+	// would take it for a log that another program has continued.
+	isNewLearner := !slices.Contains(s.voters, vs.self) && s.mark.index == 0
+	if isNewLearner && !s.precedes(quorum.LeaderEpoch) {
+		vs.copied = true
+		if vs.raft.last > 0 { // a crash came before raft's first entries replaced it
+			return vs.dropCopy(bootstrapID)
 		}
-		v.log.update(func(view *view) { view.snapshots = nil })
+		vs.log.update(func(view *view) { view.snapshots = nil })
 		return nil
 	}
-	foreign, err := v.foreignTail(quorum.LeaderEpoch)
+	foreign, err := vs.foreignTail(quorum.LeaderEpoch)
 	if err != nil {
 		return err
 	}
-	// Other controllers would have begun an epoch. So this one has applied entries that are gone.
-	if foreign && len(s.voters) > 1 && uint64(max(0, quorum.LeaderEpoch, v.log.log.Epochs().Latest())) <= s.term {
-		return v.forgot("%w: %s has records that raft's log lacks", errLostEntries, v.log.dir)
+	// Controllers of Apache Kafka elect a leader before they write, which begins an epoch. If there
+	// is no later epoch, the records are this voter's own, and raft's log has lost their entries.
+	// Other voters may rely on those, so only a lone voter may continue from its metadata log.
+	hasLaterEpoch := s.precedes(max(quorum.LeaderEpoch, vs.log.log.Epochs().Latest()))
+	if foreign && !hasLaterEpoch && len(s.voters) > 1 {
+		return vs.guard.forgot("%w: %s has records that raft's log lacks", errLostEntries, vs.log.dir)
 	}
-	if err := v.log.findCorruption(s.mark.offset); err != nil {
+	if err := vs.log.findCorruption(s.mark.offset); err != nil {
 		if foreign { // raft's log lacks what the other program has written
 			return err
 		}
-		if err := v.repair(err, quorum.LeaderEpoch); err != nil {
+		if err := vs.repair(err, quorum.LeaderEpoch); err != nil {
 			return err
 		}
 	}
 	if foreign {
-		writers, err := v.log.controllers()
-		if err != nil {
-			return err
-		}
-		return v.leaveTo(quorum, writers)
+		return vs.dissolveGroup(quorum)
 	}
-	if quorum.LeaderEpoch > int32(s.term) {
+	// Another program has begun an epoch here, and has written no record. Brokers may have seen that
+	// epoch, and would ignore a leader of an earlier one.
+	if s.precedes(quorum.LeaderEpoch) {
 		s.term, s.vote = uint64(quorum.LeaderEpoch), 0
 	}
-	if err := v.log.dropSnapshotsBehind(s.mark.offset); err != nil {
+	if err := vs.log.dropSnapshotsBehind(s.mark.offset); err != nil {
 		return err
 	}
-	if v.log.log.End().Offset <= s.mark.offset {
+	if vs.log.log.End().Offset <= s.mark.offset {
 		return nil
 	}
-	return v.log.log.TruncateTo(s.mark.offset)
+	return vs.log.log.TruncateTo(s.mark.offset)
 }
 
-// leaveTo goes on from the metadata log that another program, for writers, has written on. The raft
-// group that was there is no more.
-func (v *Voter) leaveTo(quorum *quorumState, writers []Replica) error {
-	s := v.state
-	if err := v.takeOver(quorum, writers); err != nil {
+// dissolveGroup continues from a metadata log to which another program has appended. The raft group
+// that was there does not know those records, so it ends, and its entries are deleted.
+func (vs *voterStore) dissolveGroup(quorum *quorumState) error {
+	s := vs.state
+	if err := vs.takeOver(quorum); err != nil {
 		return err
 	}
-	if v.copied {
+	if vs.copied {
+		// The term and the index of the last change stay, because the guard would take a state with
+		// lower ones for an older copy.
 		*s = raftState{term: s.term, membership: membership{changed: s.changed}}
-		if err := v.saveState(); err != nil {
+		if err := vs.saveState(); err != nil {
 			return err
 		}
 	}
-	return v.raft.restart()
+	return vs.raft.restart()
 }
 
 // dropSnapshotsBehind removes the snapshots that end behind offset. A crash came before they were
@@ -233,27 +247,30 @@ func (m *metaLog) dropSnapshotsBehind(offset int64) error {
 // foreignTail reports whether another program has written to the metadata log: it holds something
 // that does not follow from raft's log. epoch is that of quorum-state. If the log lacks what was on
 // disk, foreignTail has it built again.
-func (v *Voter) foreignTail(epoch int32) (bool, error) {
-	s, log := v.state, v.log.log
+func (vs *voterStore) foreignTail(epoch int32) (bool, error) {
+	s, log := vs.state, vs.log.log
 	end := log.End()
+	// This voter deletes only records that a snapshot at or before the mark covers.
 	if log.StartOffset() > s.mark.offset {
 		return true, nil
 	}
 	if end.Offset < s.mark.offset {
-		if newest, ok := newestOf(v.log); ok && s.mark == s.snapshot && newest.EndOffset == s.mark.offset {
-			return false, v.log.beginBehind(newest) // a crash came while the snapshot was being installed
+		// install saves the mark before the log begins after the snapshot. A crash between the two
+		// has lost nothing, so the installation is finished without the warning of rebuild.
+		if newest, ok := newestOf(vs.log); ok && s.mark == s.snapshot && newest.EndOffset == s.mark.offset {
+			return false, vs.log.beginBehind(newest)
 		}
-		return false, v.rebuild(epoch)
+		return false, vs.rebuild(epoch)
 	}
 	index, offset := s.mark.index, s.mark.offset
 	foreign := errors.New("not ours")
-	err := v.log.scan(s.mark.offset, end, func(h record.Header, batch []byte) error {
+	err := vs.log.scan(s.mark.offset, end, func(h record.Header, batch []byte) error {
 		var ours []byte
 		for ours == nil {
-			if index == v.raft.last {
+			if index == vs.raft.last {
 				return foreign
 			}
-			entry, err := v.entry(index + 1)
+			entry, err := vs.entry(index + 1)
 			if err != nil {
 				return err
 			}
@@ -271,27 +288,30 @@ func (v *Voter) foreignTail(epoch int32) (bool, error) {
 	if errors.Is(err, foreign) {
 		return true, nil
 	}
-	if damage := new(damageError); errors.As(err, &damage) && uint64(max(0, epoch)) <= s.term {
-		return false, nil // a power failure tore what was not synced yet
+	// The batches after the mark were not synced, so a power failure may have torn them. They are
+	// built again from raft's log. If another program has had the directory since, they may be that
+	// program's committed records, and the corruption stays an error.
+	if errors.As(err, new(*damageError)) && !s.precedes(epoch) {
+		return false, nil
 	}
 	return false, err
 }
 
-// rebuild has the metadata log begin where raft's log can fill it again: behind the newest
+// rebuild makes the metadata log begin where raft's log can fill it again: after the newest
 // snapshot, or at offset 0. The log lacks something that was on disk. epoch is that of
 // quorum-state.
 //
 // The state file is written first. What is built now is not synced at once, so after a crash it
 // must be built again.
-func (v *Voter) rebuild(epoch int32) error {
-	s, end := v.state, v.log.log.End().Offset
-	newest, snapshot := v.raftSnapshot()
+func (vs *voterStore) rebuild(epoch int32) error {
+	s, end := vs.state, vs.log.log.End().Offset
+	newest, snapshot := vs.raftSnapshot()
 	switch {
-	case uint64(max(0, epoch)) > s.term:
+	case s.precedes(epoch):
 		return fmt.Errorf("%s ends at offset %d, although %d was on disk, and another program has written it since: bring back the directory as that left it",
-			v.log.dir, end, s.mark.offset)
+			vs.log.dir, end, s.mark.offset)
 	case snapshot:
-		if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, newest)); err != nil { // before it replaces the log
+		if err := checkSnapshot(vs.o.FS, checkpointPath(vs.log.dir, newest)); err != nil { // before it replaces the log
 			return err
 		}
 		s.mark = s.snapshot
@@ -299,17 +319,17 @@ func (v *Voter) rebuild(epoch int32) error {
 		s.mark, s.snapshot = s.base, raftMark{}
 	default:
 		return fmt.Errorf("%s ends at offset %d, although %d was on disk, and the newest snapshot is gone, too: copy both from another controller or a broker "+
-			"that is stopped", v.log.dir, end, s.mark.offset)
+			"that is stopped", vs.log.dir, end, s.mark.offset)
 	}
-	v.o.Logger.Warn("the metadata log lacks what was on disk: it is built again from raft's log", "dir", v.log.dir, "end", end, "from", s.mark.offset)
-	if err := v.saveState(); err != nil {
+	vs.o.Logger.Warn("the metadata log lacks what was on disk: it is built again from raft's log", "dir", vs.log.dir, "end", end, "from", s.mark.offset)
+	if err := vs.saveState(); err != nil {
 		return err
 	}
 	if snapshot {
-		return v.log.beginBehind(newest)
+		return vs.log.beginBehind(newest)
 	}
-	if err := v.log.log.TruncateFullyAndStartAt(0); err != nil {
-		return fmt.Errorf("empty %s: %w", v.log.dir, err)
+	if err := vs.log.log.TruncateFullyAndStartAt(0); err != nil {
+		return fmt.Errorf("empty %s: %w", vs.log.dir, err)
 	}
 	return nil
 }
@@ -319,51 +339,44 @@ func newestOf(m *metaLog) (SnapshotID, bool) {
 	return v.newestSnapshot()
 }
 
-func (v *Voter) entry(index uint64) (*pb.Entry, error) {
-	entries, err := v.raft.Entries(index, index+1, MaxBatchBytes)
+func (vs *voterStore) entry(index uint64) (*pb.Entry, error) {
+	entries, err := vs.raft.Entries(index, index+1, MaxBatchBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read raft entry %d: %w", index, err)
 	}
 	return entries[0], nil
 }
 
-// showRecovered shows the whole metadata log to its readers: all of it is committed.
-func (v *Voter) showRecovered() error {
-	if v.copied {
-		return v.learnConfigured()
-	}
-	var before []Replica // as the newest snapshot names them; the log may name none
-	if newest, ok := newestOf(v.log); ok {
-		head, err := readCheckpointHead(v.o.FS, v.log.dir, newest)
+// showRecovered shows the whole metadata log to its readers, unless it is copied: all of it is
+// committed. It also reads the voters that formatting named.
+func (vs *voterStore) showRecovered() error {
+	if !vs.copied {
+		before, err := vs.log.snapshotVoters() // the log may name none
 		if err != nil {
 			return err
 		}
-		before = head.voters
+		leader, voters, err := vs.log.readControl(before)
+		if err != nil {
+			return err
+		}
+		// This node led before it was started again, and raft starts as a follower. Its controller
+		// would become active if it read its own id, in an epoch that may be over.
+		if leader.id == vs.self.nodeID {
+			leader.id = NoLeader
+		}
+		vs.log.update(func(view *view) { view.end, view.leader, view.voters = vs.log.log.End(), leader, voters })
 	}
-	leader, voters, err := v.log.readControl(before)
-	if err != nil {
-		return err
-	}
-	if leader.id == v.self.nodeID {
-		leader.id = NoLeader // this node led before it was started again
-	}
-	v.log.update(func(view *view) {
-		view.end, view.leader, view.voters = v.log.log.End(), leader, voters
-	})
-	return v.learnConfigured()
+	head, err := readCheckpointHead(vs.o.FS, vs.log.dir, bootstrapID)
+	vs.formatted = head.voters
+	return ignoreNotExist(err)
 }
 
-// learnConfigured takes the voters' directory ids from the configuration, and from the checkpoint
-// that formatting the directory left.
-func (v *Voter) learnConfigured() error {
-	head, err := readCheckpointHead(v.o.FS, v.log.dir, bootstrapID)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+// snapshotVoters returns the voters as the newest snapshot names them; none without a snapshot.
+func (m *metaLog) snapshotVoters() ([]Replica, error) {
+	newest, ok := newestOf(m)
+	if !ok {
+		return nil, nil
 	}
-	for _, r := range append(head.voters, v.o.Voters...) {
-		if !r.DirectoryID.IsZero() {
-			v.learn(member{r.NodeID, r.DirectoryID})
-		}
-	}
-	return nil
+	head, err := readCheckpointHead(m.fs, m.dir, newest)
+	return head.voters, err
 }

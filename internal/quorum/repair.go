@@ -47,41 +47,51 @@ func (m *metaLog) findCorruption(synced int64) error {
 // repair has a corrupt metadata log built again from raft's log, which has checksums of its own.
 // The old segments are quarantined. If raft's log and the newest snapshot do not have all of it,
 // repair changes nothing and returns corruption. epoch is that of quorum-state.
-func (v *Voter) repair(corruption error, epoch int32) error {
-	_, hasSnapshot := v.raftSnapshot()
+func (vs *voterStore) repair(corruption error, epoch int32) error {
+	_, hasSnapshot := vs.raftSnapshot()
 	damage, isCorrupt := errors.AsType[*damageError](corruption)
-	if !isCorrupt || uint64(max(0, epoch)) > v.state.term || !hasSnapshot && v.state.base.index > 0 {
+	// Raft's log lacks what is before its base, and what another program has written. Building the
+	// metadata log again without those records would lose them silently.
+	hasAll := (hasSnapshot || vs.state.base.index == 0) && !vs.state.precedes(epoch)
+	if !isCorrupt || !hasAll {
 		return corruption
 	}
-	if err := v.rebuild(epoch); err != nil {
+	if err := vs.rebuild(epoch); err != nil {
 		return errors.Join(corruption, err)
 	}
-	v.o.Logger.Error("the metadata log is corrupt, and is built again from raft's log (check the disk)", "dir", damage.dir,
+	vs.o.Logger.Error("the metadata log is corrupt, and is built again from raft's log (check the disk)", "dir", damage.dir,
 		"offset", damage.offset, "reason", damage.reason)
 	return nil
 }
 
 // raftSnapshot returns the newest snapshot. ok is false unless raft's log continues it.
-func (v *Voter) raftSnapshot() (id SnapshotID, ok bool) {
-	s := v.state.snapshot
-	id, ok = newestOf(v.log)
+func (vs *voterStore) raftSnapshot() (id SnapshotID, ok bool) {
+	s := vs.state.snapshot
+	id, ok = newestOf(vs.log)
 	return id, ok && s.index > 0 && id == SnapshotID{EndOffset: s.offset, Epoch: s.epoch}
 }
 
-// repairFromLog gives up a corrupt newest snapshot, and corrupt entries of raft's log, if the
+// repairFromLog drops a corrupt newest snapshot, and corrupt entries of raft's log, if the
 // metadata log has all that they had. Otherwise it changes nothing, and the start fails later.
 // epoch is that of quorum-state.
-func (v *Voter) repairFromLog(entries *storage.Log, epoch int32) (repaired bool, err error) {
-	s, log := v.state, v.log.log
-	if s.mark.index == 0 || uint64(max(0, epoch)) > s.term || log.StartOffset() > s.mark.offset || log.End().Offset < s.mark.offset {
+func (vs *voterStore) repairFromLog(entries *storage.Log, epoch int32) (repaired bool, err error) {
+	s, log := vs.state, vs.log.log
+	// The metadata log is a second copy of raft's entries only up to the mark, and only if no other
+	// program has had it since.
+	spansMark := s.mark.index > 0 && log.StartOffset() <= s.mark.offset && s.mark.offset <= log.End().Offset
+	if !spansMark || s.precedes(epoch) {
 		return false, nil
 	}
-	snapshots, snapshotErr := v.log.intactSnapshots()
+	snapshots, snapshotErr := vs.log.intactSnapshots()
 	entriesErr := findCorruptEntry(entries, s.base.index, s.mark.index)
-	if snapshotErr == nil && entriesErr == nil || !v.log.continues(snapshots) || v.log.findCorruption(s.mark.offset) != nil {
+	// A corrupt file is dropped only after the copy that replaces it has been verified. Otherwise
+	// the repair would delete what is left of the only copy.
+	allIntact := snapshotErr == nil && entriesErr == nil
+	if allIntact || !vs.log.continues(snapshots) || vs.log.findCorruption(s.mark.offset) != nil {
 		return false, nil
 	}
-	// A log that does not span the mark may also have lost entries after it.
+	// If raft's log does not span the mark, it may also have lost entries after it. Moving its base
+	// to the mark would hide that loss from the checks that follow.
 	next := int64(s.mark.index) + 1
 	dropsEntries := entriesErr != nil && entries.StartOffset() <= next && next <= entries.End().Offset
 	if snapshotErr == nil && !dropsEntries {
@@ -89,12 +99,12 @@ func (v *Voter) repairFromLog(entries *storage.Log, epoch int32) (repaired bool,
 	}
 	if s.snapshot = (raftMark{}); dropsEntries {
 		s.base = s.mark
-		v.o.Logger.Error("raft's log is corrupt, and continues after what the metadata log has (check the disk)", "dir", v.log.dir, "error", entriesErr)
+		vs.o.Logger.Error("raft's log is corrupt, and continues after what the metadata log has (check the disk)", "dir", vs.log.dir, "error", entriesErr)
 	}
-	if err := v.saveState(); err != nil {
+	if err := vs.saveState(); err != nil {
 		return false, err
 	}
-	return true, v.log.dropDamaged()
+	return true, vs.log.dropDamaged()
 }
 
 // intactSnapshots returns the snapshots up to the newest intact one, and why the newest is corrupt.

@@ -120,15 +120,10 @@ func (c *rollCall) forbids(m *pb.Message) bool {
 	return asks && (logEnd{m.GetLogTerm(), m.GetIndex()}).compare(c.best) < 0 && !c.expired()
 }
 
-// standing returns how far this voter is, by its disk.
-func (v *Voter) standing() standing {
-	return standing{v.state.term, logEnd{v.raft.lastTerm(), v.raft.last}}
-}
-
 // tryStartRaft starts raft if this voter has a group and its roll call is over. Otherwise it does
 // nothing: the driver calls it again after each message and tick.
 func (v *Voter) tryStartRaft() error {
-	if v.node != nil || !v.state.founded() {
+	if v.node != nil || !v.members.founded() {
 		return nil
 	}
 	c, voters := v.rollCall, v.newestVoters()
@@ -147,42 +142,45 @@ func (v *Voter) tryStartRaft() error {
 	}
 	others := c.highest(voters)
 	c.best = others.last
-	if err := v.assumeVoted(others.term); err != nil {
+	if err := v.store.assumeVoted(others.term); err != nil {
 		return err
 	}
 	return v.startRaft()
 }
 
 // assumeVoted makes this voter's state say that it has no vote left in term or before it.
-func (v *Voter) assumeVoted(term uint64) error {
-	if term == 0 || term < v.state.term || term == v.state.term && v.state.vote != raft.None {
+func (vs *voterStore) assumeVoted(term uint64) error {
+	hasVoted := term < vs.state.term || term == vs.state.term && vs.state.vote != raft.None
+	if term == 0 || hasVoted {
 		return nil
 	}
-	v.state.term, v.state.vote = term, v.self.raftID()
-	if err := v.saveState(); err != nil {
+	// An old copy of the disk does not say for which candidate this voter has voted in that term.
+	// A vote for itself makes raft refuse all of them, so that no term gets two leaders.
+	vs.state.term, vs.state.vote = term, vs.self.raftID()
+	if err := vs.saveState(); err != nil {
 		return err
 	}
-	return errors.Join(v.saveQuorumState(), v.noteVoting())
+	return errors.Join(vs.saveQuorumState(), vs.guard.writeVote(vs.state))
 }
 
 // checkCommitted returns the error that ends this voter if a leader sends another entry in the
 // place of one that is applied here. That leader was elected after a roll call had timed out. Raft
 // never replaces a committed entry, so the two would send and reject it without end.
-func (v *Voter) checkCommitted(leader member, m *pb.Message) error {
-	if m.GetType() != pb.MsgApp || m.GetTerm() < v.state.term || m.GetIndex() > v.applied.index {
+func (vs *voterStore) checkCommitted(leader member, m *pb.Message) error {
+	if m.GetType() != pb.MsgApp || m.GetTerm() < vs.state.term || m.GetIndex() > vs.applied.index {
 		return nil
 	}
 	last := logEnd{m.GetLogTerm(), m.GetIndex()}
 	for _, e := range m.GetEntries() {
-		if e.GetIndex() <= v.applied.index {
+		if e.GetIndex() <= vs.applied.index {
 			last = logEnd{e.GetTerm(), e.GetIndex()}
 		}
 	}
 	// If the entry is compacted here, raft asks for those after the commit index.
-	if own, err := v.raft.Term(last.index); err == nil && own != last.term {
+	if own, err := vs.raft.Term(last.index); err == nil && own != last.term {
 		return fmt.Errorf("controller %d leads without metadata changes that are committed here: it was elected while this controller was away, "+
 			"by one whose disk is an old copy. To give these changes up and follow it: %s, and run: ottla quorum remove %d && ottla quorum add %[3]d",
-			leader.nodeID, v.startAsNew(), v.self.nodeID)
+			leader.nodeID, vs.guard.startAsNew(), vs.self.nodeID)
 	}
 	return nil
 }

@@ -146,7 +146,7 @@ func TestRolledBackVoterHasNoSecondVote(t *testing.T) {
 		n.give(c.nodes[0], welcomeKind, bodies[0])
 		n.give(c.nodes[2], welcomeKind, bodies[2])
 		synctest.Wait()
-		if s := n.voter.state; s.term != uint64(epoch) || s.vote == 0 {
+		if s := n.voter.store.state; s.term != uint64(epoch) || s.vote == 0 {
 			t.Errorf("the voter is in term %d with vote %d; the others have reached term %d", s.term, s.vote, epoch)
 		}
 	})

@@ -100,7 +100,7 @@ func (v *Voter) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition
 			a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
 			return a, true
 		}
-		v.raft.lacking.Store(true)
+		v.store.raft.lacking.Store(true)
 		a.ErrorCode = kerr.UnknownServerError.Code
 		return a, true
 	}
@@ -332,7 +332,7 @@ func (v *Voter) Describe(req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumRe
 	defer cancel()
 	var voters, learners []kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 	err := v.call(ctx, func() error {
-		voters, learners = v.describe(v.state.voters), v.describe(v.state.learners)
+		voters, learners = v.describe(v.members.voters), v.describe(v.members.learners)
 		return nil
 	})
 	if err != nil { // by now the leadership has lapsed, unless this is the only voter
@@ -359,7 +359,7 @@ func (v *Voter) describe(members []member) []kmsg.DescribeQuorumResponseTopicPar
 		s := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 		s.ReplicaID, s.ReplicaDirectoryID, s.LogEndOffset = m.nodeID, m.directory, -1
 		if m == v.self {
-			s.LogEndOffset, s.LastFetchTimestamp, s.LastCaughtUpTimestamp = v.applied.offset, now, now
+			s.LogEndOffset, s.LastFetchTimestamp, s.LastCaughtUpTimestamp = v.store.applied.offset, now, now
 		}
 		list = append(list, s)
 	}
@@ -368,39 +368,18 @@ func (v *Voter) describe(members []member) []kmsg.DescribeQuorumResponseTopicPar
 			if m == v.self || m.raftID() != id {
 				continue
 			}
-			list[i].LogEndOffset = v.offsetAt(p.Match)
+			list[i].LogEndOffset = v.store.offsetAt(p.Match)
 			if v.silent[m] > ticksPerElection {
 				continue
 			}
 			heard := now - (time.Duration(v.silent[m]) * v.o.ElectionTimeout / ticksPerElection).Milliseconds()
 			list[i].LastFetchTimestamp = heard
-			if p.Match >= v.applied.index {
+			if p.Match >= v.store.applied.index {
 				list[i].LastCaughtUpTimestamp = heard
 			}
 		}
 	})
 	return list
-}
-
-// offsetAt returns where the metadata log ends on a voter that has raft's entries up to index; -1
-// if that entry is too old to tell.
-func (v *Voter) offsetAt(index uint64) int64 {
-	if index >= v.applied.index {
-		return v.applied.offset
-	}
-	offset := v.applied.offset
-	entries, err := v.raft.Entries(index+1, v.applied.index+1, cacheBytes)
-	if err != nil || uint64(len(entries)) != v.applied.index-index {
-		return -1
-	}
-	for _, e := range entries {
-		count, err := batchCount(e)
-		if err != nil {
-			return -1
-		}
-		offset -= count
-	}
-	return offset
 }
 
 // describe answers DescribeQuorum with what every node knows. The leader adds the replicas.

@@ -66,15 +66,15 @@ func (v *Voter) checkStall() {
 		w.longestPause = max(w.longestPause, now.Sub(w.tick))
 	}
 	w.tick = now
-	if v.leader != raft.None && (v.leading == 0 || v.applied.index >= w.awaited) && !w.since.IsZero() {
+	if v.leader != raft.None && (v.leading == 0 || v.store.applied.index >= w.awaited) && !w.since.IsZero() {
 		if !w.logged.IsZero() {
 			w.logger.Info("metadata changes commit again", "after", now.Sub(w.since).Round(time.Millisecond))
 		}
 		w.since, w.logged, w.slowestWrite, w.longestPause = time.Time{}, time.Time{}, 0, 0
 	}
 	switch {
-	case w.since.IsZero() && (v.leader == raft.None || v.leading != 0 && v.applied.index < v.raft.last):
-		w.since, w.awaited = now, v.raft.last
+	case w.since.IsZero() && (v.leader == raft.None || v.leading != 0 && v.store.applied.index < v.store.raft.last):
+		w.since, w.awaited = now, v.store.raft.last
 	case w.since.IsZero():
 		w.slowestWrite = 0
 	case now.Sub(w.since) >= stallTimeouts*w.timeout && (w.logged.IsZero() || now.Sub(w.logged) >= stallRepeat):
@@ -87,7 +87,7 @@ func (v *Voter) checkStall() {
 func (v *Voter) stallCause(now time.Time) string {
 	w := v.stall
 	var unheard, lagging []int32
-	for _, m := range v.state.voters {
+	for _, m := range v.members.voters {
 		switch {
 		case m == v.self:
 		case now.Sub(w.heard[m]) >= stallTimeouts*w.timeout:
@@ -104,11 +104,11 @@ func (v *Voter) stallCause(now time.Time) string {
 		return fmt.Sprintf("this process did not run for %s: it lacks CPU time or memory, or was suspended", w.longestPause.Round(time.Millisecond))
 	case len(oneWay) > 0 && v.leading == 0:
 		return v.unreachableFrom(oneWay)
-	case !slices.Contains(v.state.voters, v.self):
+	case !slices.Contains(v.members.voters, v.self):
 		return "this controller is not a voter and has no contact with a leader: see the logs of the voters"
-	case 2*(len(v.state.voters)-len(unheard)) <= len(v.state.voters):
+	case 2*(len(v.members.voters)-len(unheard)) <= len(v.members.voters):
 		return fmt.Sprintf("controllers %v do not respond, so there is no majority of the %d voters: start them, or check the network. "+
-			"If their disks are lost: ottla quorum recover", unheard, len(v.state.voters))
+			"If their disks are lost: ottla quorum recover", unheard, len(v.members.voters))
 	case v.leading != 0:
 		return fmt.Sprintf("controllers %v respond and have not stored entry %d: check their disks, their CPU and the network to them", lagging, w.awaited)
 	}

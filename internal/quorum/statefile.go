@@ -123,6 +123,11 @@ func (s *raftState) check() error {
 	return nil
 }
 
+// precedes reports whether an epoch, of quorum-state or of the metadata log, is later than the
+// term. A voter saves its term before it writes either. So another program has used that epoch,
+// unless the state is an older copy.
+func (s *raftState) precedes(epoch int32) bool { return uint64(max(0, epoch)) > s.term }
+
 // commitTo raises the commit index to an entry, and the term to that entry's if a crash came before
 // it was saved. Otherwise raft would acknowledge the entry's index to a leader of an earlier term.
 func (s *raftState) commitTo(entry logEnd) {
@@ -135,30 +140,28 @@ func (s *raftState) commitTo(entry logEnd) {
 }
 
 // saveState writes the state file. The commit index in it is that of an entry that is on disk.
-func (v *Voter) saveState() error { return v.saveStateIn(v.log.dir) }
-
-func (v *Voter) saveStateIn(dir string) error {
-	s := *v.state
-	if v.raft != nil {
-		s.commit = min(s.commit, v.raft.last)
+func (vs *voterStore) saveState() error {
+	s := *vs.state
+	if vs.raft != nil {
+		s.commit = min(s.commit, vs.raft.last)
 	}
-	path := filepath.Join(dir, raftDir, stateFile)
-	if err := vfs.WriteFileAtomic(v.o.FS, path, s.encode()); err != nil {
+	path := filepath.Join(vs.log.dir, raftDir, stateFile)
+	if err := vfs.WriteFileAtomic(vs.o.FS, path, s.encode()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
 }
 
 // saveMark syncs the metadata log and notes in the state file how far it is.
-func (v *Voter) saveMark() error {
-	if v.state.mark == v.applied {
+func (vs *voterStore) saveMark() error {
+	if vs.state.mark == vs.applied {
 		return nil
 	}
-	if err := v.log.log.Flush(v.applied.offset); err != nil {
-		return fmt.Errorf("flush %s: %w", v.log.dir, err)
+	if err := vs.log.log.Flush(vs.applied.offset); err != nil {
+		return fmt.Errorf("flush %s: %w", vs.log.dir, err)
 	}
-	v.state.mark = v.applied
-	return v.saveState()
+	vs.state.mark = vs.applied
+	return vs.saveState()
 }
 
 func readState(fsys vfs.FS, dir string) (*raftState, error) {

@@ -24,16 +24,16 @@ const EpochGap = 1_000_000
 
 // A Survivor is the files of a controller that is not running. One goroutine may use it.
 type Survivor struct {
-	v    *Voter // without a driver
-	last vote
+	store *voterStore
+	last  vote
 }
 
 // OpenSurvivor opens the metadata log in o.Dir. That may be the controller's own, an old copy of
 // it, or a copy from a broker. The caller holds the lock of o.Dir. Until [Survivor.Recover] the
 // files change no more than by a start and a stop. Send, Registerer and OnFailure are not used.
 func OpenSurvivor(o VoterOptions) (*Survivor, error) {
-	v, dir := newVoter(o), filepath.Join(o.Dir, Topic+"-0")
-	if err := errors.Join(v.checkOptions(), v.checkBarred(dir, supersededFile)); err != nil {
+	vs, dir := newVoterStore(&o), filepath.Join(o.Dir, Topic+"-0")
+	if err := errors.Join(vs.checkOptions(), vs.guard.checkBarred(supersededFile)); err != nil {
 		return nil, err
 	}
 	there, err := holdsRecords(o.FS, dir)
@@ -47,11 +47,11 @@ func OpenSurvivor(o VoterOptions) (*Survivor, error) {
 	if !there && (state == nil || !state.founded()) {
 		return nil, fmt.Errorf("%s holds no metadata: recover on a controller that has its disk, or copy %s-0 here from a stopped broker", dir, Topic)
 	}
-	s := &Survivor{v: v}
-	if s.last, err = v.voted(); err != nil && !errors.Is(err, errCorruptVote) {
+	s := &Survivor{store: vs}
+	if s.last, err = vs.guard.voted(); err != nil && !errors.Is(err, errCorruptVote) {
 		return nil, err
 	}
-	if err := v.openLogs(dir, state); err != nil {
+	if err := vs.openLogs(dir, state); err != nil {
 		return nil, err
 	}
 	if err := s.gather(); err != nil {
@@ -63,9 +63,9 @@ func OpenSurvivor(o VoterOptions) (*Survivor, error) {
 // gather makes all that this controller has readable in the metadata log. That includes the entries
 // that it does not know to be committed, since the leader may have acknowledged them.
 func (s *Survivor) gather() error {
-	m := s.v.log
-	if !s.v.copied {
-		return s.v.leaveAll()
+	m := s.store.log
+	if !s.store.copied {
+		return s.store.appendUnapplied()
 	}
 	snapshots, err := listSnapshots(m.fs, m.dir)
 	if err != nil {
@@ -79,19 +79,19 @@ func (s *Survivor) gather() error {
 }
 
 // Voters returns the voters of the old quorum, as the metadata log last names them.
-func (s *Survivor) Voters() ([]Replica, error) { return s.v.log.controllers() }
+func (s *Survivor) Voters() ([]Replica, error) { return s.store.log.controllers() }
 
 // Stored calls yield with the newest snapshot and all batches after it. It stops at yield's first
 // error and returns that.
 func (s *Survivor) Stored(yield func(Event) error) error {
-	return s.v.log.stored(s.v.log.log.End(), yield)
+	return s.store.log.stored(s.store.log.log.End(), yield)
 }
 
 // Next returns the snapshot with which the new quorum begins.
 func (s *Survivor) Next() (SnapshotID, error) {
-	v, view := s.v, s.v.log.view()
-	generation := max(Generation(v.log.log.End().Offset), v.state.generation(), int64(s.last.changed>>generationShift)) + 1
-	epoch := max(v.state.term, s.last.term, uint64(v.log.lastEpoch(&view))) + EpochGap
+	vs, view := s.store, s.store.log.view()
+	generation := max(Generation(vs.log.log.End().Offset), vs.state.generation(), int64(s.last.changed>>generationShift)) + 1
+	epoch := max(vs.state.term, s.last.term, uint64(vs.log.lastEpoch(&view))) + EpochGap
 	if epoch > math.MaxInt32-EpochGap {
 		return SnapshotID{}, fmt.Errorf("the quorum is at epoch %d, too high to be raised by %d", epoch-EpochGap, EpochGap)
 	}
@@ -101,40 +101,41 @@ func (s *Survivor) Next() (SnapshotID, error) {
 // Recover makes this controller the only voter of a new quorum. write calls emit with each record
 // of its metadata, which replaces the log. After an error it can be repeated, with a new Survivor.
 func (s *Survivor) Recover(write func(emit func(value []byte)) error) error {
-	v, now := s.v, time.Now().UnixMilli()
+	vs, now := s.store, time.Now().UnixMilli()
 	id, err := s.Next()
 	if err != nil {
 		return err
 	}
-	head := checkpointHead{timestamp: now, voters: v.replicas([]member{v.self})}
-	if err := writeCheckpoint(v.o.FS, v.log.dir, id, head, now, write); err != nil {
+	head := checkpointHead{timestamp: now, voters: []Replica{{NodeID: vs.o.NodeID, DirectoryID: vs.o.DirectoryID, Endpoints: vs.o.Endpoints}}}
+	if err := writeCheckpoint(vs.o.FS, vs.log.dir, id, head, now, write); err != nil {
 		return err
 	}
-	if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, id)); err != nil { // it is about to be the only copy
-		return errors.Join(err, v.o.FS.Remove(checkpointPath(v.log.dir, id)))
+	if err := checkSnapshot(vs.o.FS, checkpointPath(vs.log.dir, id)); err != nil { // it is about to be the only copy
+		return errors.Join(err, vs.o.FS.Remove(checkpointPath(vs.log.dir, id)))
 	}
 	mark := raftMark{index: uint64(id.EndOffset), term: uint64(id.Epoch), offset: id.EndOffset, epoch: id.Epoch}
-	*v.state = raftState{
+	*vs.state = raftState{
 		term: mark.term, commit: mark.index, base: mark, snapshot: mark, mark: mark,
-		membership: membership{voters: []member{v.self}, changed: mark.index},
+		membership: membership{voters: []member{vs.self}, changed: mark.index},
 	}
-	v.raft.forget()
-	for _, step := range []func() error{v.saveState, v.saveQuorumState, v.noteVoting, s.unbar, v.raft.restart} {
+	vs.raft.forget()
+	writeVote := func() error { return vs.guard.writeVote(vs.state) }
+	for _, step := range []func() error{vs.saveState, vs.saveQuorumState, writeVote, s.unbar, vs.raft.restart} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	return v.log.beginBehind(id)
+	return vs.log.beginBehind(id)
 }
 
 // unbar lets a controller start that was barred as an old copy. It owes the new quorum nothing.
 func (s *Survivor) unbar() error {
-	dir := filepath.Join(s.v.log.dir, raftDir)
-	if err := ignoreNotExist(s.v.o.FS.Remove(filepath.Join(dir, rolledBackFile))); err != nil {
+	dir := filepath.Join(s.store.log.dir, raftDir)
+	if err := ignoreNotExist(s.store.o.FS.Remove(filepath.Join(dir, rolledBackFile))); err != nil {
 		return err
 	}
-	return s.v.o.FS.SyncDir(dir)
+	return s.store.o.FS.SyncDir(dir)
 }
 
 // Close closes the files.
-func (s *Survivor) Close() error { return errors.Join(s.v.raft.log.Close(), s.v.log.close()) }
+func (s *Survivor) Close() error { return s.store.close() }

@@ -35,7 +35,7 @@ func (v *Voter) beginTransfer(from member, m *pb.Message) error {
 		v.o.Logger.Warn("dropped an invalid message from another controller", "node", from.nodeID, "error", err)
 		return nil
 	}
-	if group.changed < v.state.changed { // a new leader has not applied all yet, and sends it again
+	if group.changed < v.members.changed { // a new leader has not applied all yet, and sends it again
 		return nil
 	}
 	if t := v.incoming; t != nil && t.id == id && t.from == from {
@@ -105,7 +105,7 @@ func (v *Voter) readSnapshot(id SnapshotID, position int64, maxBytes int) ([]byt
 	if position == 0 {
 		err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, id))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			v.raft.lacking.Store(true)
+			v.store.raft.lacking.Store(true)
 			return nil, 0, err
 		}
 	}
@@ -149,42 +149,25 @@ func (v *Voter) finishTransfer() error {
 	return v.dropTransfer() // this does nothing if settle installed it
 }
 
-// install has both logs begin behind a checkpoint that was fetched. The state file is written
-// first; after a crash, the next start finishes the rest.
-func (v *Voter) install(s *pb.Snapshot) error {
-	id, group, err := decodeSnapshotData(s.GetData())
-	if err != nil {
-		return err
-	}
+// publishTransfer ends the transfer of a checkpoint, and gives its file the final name.
+func (v *Voter) publishTransfer(id SnapshotID) error {
 	t := v.incoming
 	if t == nil || t.id != id {
 		return fmt.Errorf("raft restores the snapshot %v, which was not fetched", id)
 	}
 	v.incoming = nil
 	path := checkpointPath(v.log.dir, id)
-	if err := t.file.Close(); err != nil {
+	err := t.file.Close()
+	if err == nil {
+		err = v.o.FS.Rename(path+partSuffix, path)
+	}
+	if err == nil {
+		err = v.o.FS.SyncDir(v.log.dir)
+	}
+	if err != nil {
 		return fmt.Errorf("write snapshot %s: %w", path, err)
 	}
-	if err := v.o.FS.Rename(path+partSuffix, path); err != nil {
-		return fmt.Errorf("write snapshot %s: %w", path, err)
-	}
-	if err := v.o.FS.SyncDir(v.log.dir); err != nil {
-		return fmt.Errorf("write snapshot %s: %w", path, err)
-	}
-	if err := v.dropCopy(id); err != nil {
-		return err
-	}
-	mark := raftMark{index: s.GetMetadata().GetIndex(), term: s.GetMetadata().GetTerm(), offset: id.EndOffset, epoch: id.Epoch}
-	v.state.base, v.state.snapshot, v.state.mark, v.applied = mark, mark, mark, mark
-	v.state.membership = group
-	v.raft.forget()
-	if err := v.saveState(); err != nil {
-		return err
-	}
-	if err := v.raft.restart(); err != nil {
-		return err
-	}
-	return v.log.beginBehind(id)
+	return nil
 }
 
 // tickTransfers tells raft about followers that have stopped asking. It asks again for pieces that
@@ -203,7 +186,7 @@ func (v *Voter) tickTransfers() error {
 	if t.idle++; t.idle%ticksPerElection != 0 {
 		return nil
 	}
-	if t.message.GetSnapshot().GetMetadata().GetIndex() <= v.applied.index {
+	if t.message.GetSnapshot().GetMetadata().GetIndex() <= v.store.applied.index {
 		return v.dropTransfer()
 	}
 	v.askForChunk()

@@ -37,7 +37,7 @@ func newLaggard(t *testing.T, c *cluster) *laggard {
 	c.propose(2)
 	saveTopics(t, leader, 3)
 	err := leader.voter.call(t.Context(), func() error {
-		l.at, l.term, l.group = leader.voter.state.snapshot, leader.voter.state.term, leader.voter.state.membership
+		l.at, l.term, l.group = leader.voter.store.state.snapshot, leader.voter.store.state.term, leader.voter.store.state.membership
 		return nil
 	})
 	if err != nil {

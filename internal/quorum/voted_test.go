@@ -21,7 +21,7 @@ func TestCorruptVote(t *testing.T) {
 		c.propose(0)
 		c.converge()
 		n, _ := c.leader(-1)
-		want, err := n.voter.voted()
+		want, err := n.voter.store.guard.voted()
 		if err != nil || want.term == 0 {
 			t.Fatalf("the vote is %+v, error %v", want, err)
 		}
@@ -53,7 +53,7 @@ func TestCorruptVote(t *testing.T) {
 			if err := n.open(); err != nil {
 				t.Fatalf("with %q: %v", content, err)
 			}
-			got, err := n.voter.voted()
+			got, err := n.voter.store.guard.voted()
 			if n.stop(); err != nil || got != want {
 				t.Fatalf("with %q the vote is %+v, error %v; want %+v", content, got, err, want)
 			}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/base/vfs"
@@ -88,7 +87,7 @@ const (
 // into the inbox and gives it to raft. Then, in this order, it writes what raft wants on disk,
 // sends raft's messages, and appends committed entries to the metadata log.
 type Voter struct {
-	o         VoterOptions
+	o         *VoterOptions
 	self      member
 	log       *metaLog
 	observers observers
@@ -112,8 +111,8 @@ type Voter struct {
 
 	// Only the driver uses the fields below.
 
-	state     *raftState
-	raft      *raftLog
+	store     *voterStore
+	members   *membership   // that of the store's state
 	node      *raft.RawNode // nil until this voter is a member of a group, and during the roll call
 	known     map[int32]uuid.UUID
 	rollCall  *rollCall
@@ -128,10 +127,6 @@ type Voter struct {
 	responded map[member]time.Time
 	// goals has, for each learner that joins the voters, the entry that it must have for that.
 	goals map[member]uint64
-	// offers has, by node id, the logs that Apache Kafka left to the controllers, while this voter
-	// waits to inherit; see inherit.go.
-	offers  map[int32]offer
-	awaited []int32 // the node ids of those whose log is not offered yet, as it was last logged
 	// unheard counts the ticks since the leader last sent anything. It goes on counting while the
 	// log has not the address of this voter.
 	unheard  int
@@ -139,14 +134,7 @@ type Voter struct {
 	// outdated is the last controller of an earlier generation that was logged as refused.
 	outdated member
 	stall    *stallWatch
-	// copied says that the metadata log is that of others, a copy or one to inherit. No reader sees
-	// it.
-	copied bool
-	// leastTerm is a term in which this voter has voted, if its raft state does not say so.
-	leastTerm uint64
-	// applied is the last entry that is in the metadata log.
-	applied raftMark
-	leading uint64 // term in which this voter leads; 0: it does not
+	leading  uint64 // term in which this voter leads; 0: it does not
 	// announced is the last term whose LeaderChange was proposed.
 	announced uint64
 	leader    uint64 // raft id of the leader as raft knows it
@@ -180,32 +168,29 @@ type proposal struct {
 // OpenVoter opens the voter whose files are in o.Dir, and starts it. A lone voter leads within
 // milliseconds.
 func OpenVoter(o VoterOptions) (*Voter, error) {
-	v := newVoter(o)
-	if err := v.recoverAll(); err != nil {
-		return nil, err
-	}
-	var err error
-	if v.metrics, err = newVoterMetrics(v, o.Registerer); err != nil {
-		return nil, errors.Join(err, v.raft.log.Close(), v.log.close())
-	}
-	v.mu.status.Pending = "it is starting"
-	go v.run()
-	return v, nil
-}
-
-// newVoter returns a voter that has opened no file.
-func newVoter(o VoterOptions) *Voter {
 	if o.ElectionTimeout <= 0 {
 		o.ElectionTimeout = time.Second
 	}
 	o.Voters = slices.Clone(o.Voters)
 	slices.SortFunc(o.Voters, func(a, b Replica) int { return cmp.Compare(a.NodeID, b.NodeID) }) // the same order on all nodes
-	return &Voter{
-		o: o, self: member{o.NodeID, o.DirectoryID}, known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
-		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64), offers: make(map[int32]offer),
+	store := newVoterStore(&o)
+	err := store.open()
+	if err != nil {
+		return nil, err
+	}
+	v := &Voter{
+		o: &o, self: store.self, store: store, log: store.log, members: &store.state.membership,
+		known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
+		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64),
 		responded: make(map[member]time.Time), contacts: newContacts(o.ElectionTimeout),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
 	}
+	if v.metrics, err = newVoterMetrics(v, o.Registerer); err != nil {
+		return nil, errors.Join(err, store.close())
+	}
+	v.mu.status.Pending = "it is starting"
+	go v.run()
+	return v, nil
 }
 
 // Propose adds values, framed metadata records, to the log as one batch, if this node leads in that
@@ -360,43 +345,29 @@ func (v *Voter) Cursor() *Cursor { return newCursor(v.log) }
 // be much after a start, comes last.
 func (v *Voter) Stored(yield func(Event) error) error {
 	var end storage.Position
-	var ahead []Batch
+	var unapplied []byte
 	var err error
 	copied := false
-	read := func() error { copied = v.copied; end, ahead, err = v.storedAhead(); return nil }
-	if err := v.call(context.Background(), read); err != nil {
-		return err
-	}
-	if copied {
+	if err := v.call(context.Background(), func() error {
+		copied, end = v.store.copied, v.log.log.End()
+		unapplied, _, err = v.store.unapplied()
 		return nil
+	}); err != nil || copied {
+		return err
 	}
 	if err == nil {
 		err = v.log.stored(end, yield)
 	}
-	for i := 0; i < len(ahead) && err == nil; i++ {
-		err = yield(ahead[i])
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// storedAhead returns where the metadata log ends, and the batches that only raft's log has yet.
-func (v *Voter) storedAhead() (end storage.Position, ahead []Batch, err error) {
-	end = v.log.log.End()
-	at := end.Offset
-	err = v.raft.walk(v.applied.index, v.raft.last, func(e *pb.Entry) error {
-		batch, err := materialise(e, at)
-		if err != nil || batch == nil {
-			return err
-		}
-		h, err := record.ParseHeader(batch)
+	return eachBatch(unapplied, func(h record.Header, batch []byte) error {
+		event, err := batchEvent(&h, batch)
 		if err != nil {
 			return err
 		}
-		event, err := batchEvent(&h, batch)
-		ahead, at = append(ahead, event), h.NextOffset()
-		return err
+		return yield(event)
 	})
-	return end, ahead, err
 }
 
 // HighWatermark returns the offset below which everything is committed and can be read here.
@@ -413,7 +384,7 @@ func (v *Voter) Close() error {
 	}
 	<-v.done
 	v.metrics.unregister(v.o.Registerer)
-	return errors.Join(v.dropTransfer(), v.raft.log.Close(), v.log.close())
+	return errors.Join(v.dropTransfer(), v.store.close())
 }
 
 // signal wakes the driver; the caller holds mu.

@@ -125,8 +125,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a controller that was removed from the voters still counts", file: "internal/quorum/change_members.go",
-		old: "	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)\n	v.node.ApplyConfChange(change)\n",
-		new: "	if !slices.Contains(v.state.voters, m) {\n		v.node.ApplyConfChange(change)\n	}\n	v.state.membership = v.state.membership.after(e.GetIndex(), kind, m, joins)\n",
+		old: "	v.store.state.membership = v.members.after(e.GetIndex(), kind, m, joins)\n	v.node.ApplyConfChange(change)\n",
+		new: "	if !slices.Contains(v.members.voters, m) {\n		v.node.ApplyConfChange(change)\n	}\n	v.store.state.membership = v.members.after(e.GetIndex(), kind, m, joins)\n",
 	},
 	{
 		name: "a controller votes before it has caught up", file: "internal/quorum/change_members.go",
@@ -151,8 +151,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "a controller that lost its votes votes again", file: "internal/quorum/voted.go",
-		old: "case last.term == 0 || state != nil && state.term >= last.term && state.changed >= last.changed:",
-		new: "case last.term >= 0:",
+		old: "case last.term == 0 || isCurrent:",
+		new: "case last.term >= 0 || isCurrent:",
 	},
 	{
 		name: "an EndTxn that comes late ends the next transaction (KIP-890)", file: "internal/coordinator/txn/end_txn.go",
@@ -376,7 +376,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "a controller whose log begins behind the last election knows no leader", file: "internal/quorum/driver.go",
-		old: "leader.epoch < epoch && uint64(epoch) == v.state.term {",
+		old: "leader.epoch < epoch && uint64(epoch) == v.store.state.term {",
 		new: "leader.epoch < epoch && false {",
 	},
 	{

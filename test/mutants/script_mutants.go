@@ -416,8 +416,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a voter keeps no spare snapshot", file: "internal/quorum/recover.go",
-		old:    "v.log.spareSnapshots = 1",
-		new:    "v.log.spareSnapshots = 0",
+		old:    "vs.log.spareSnapshots = 1",
+		new:    "vs.log.spareSnapshots = 0",
 		script: "corrupt-metadata-snapshot.txt",
 	},
 	{
