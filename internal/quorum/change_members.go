@@ -49,7 +49,7 @@ func (v *Voter) AddVoter(ctx context.Context, r Replica) error {
 			return false, nil
 		}
 		if len(r.Endpoints) > 0 {
-			v.places[m] = r.Endpoints
+			v.peers.places[m] = r.Endpoints
 		}
 		return false, v.proposeMember(pb.ConfChangeAddLearnerNode, m, true)
 	})
@@ -144,7 +144,7 @@ func (v *Voter) proposeMember(kind pb.ConfChangeType, m member, joins bool) erro
 		Context: appendBool(appendMember(nil, m), joins),
 	}
 	if next := v.members.after(0, kind, m, joins); len(next.voters) != len(v.members.voters) {
-		change.Context = appendVotersBatch(change.Context, time.Now().UnixMilli(), v.replicas(next.voters))
+		change.Context = appendVotersBatch(change.Context, time.Now().UnixMilli(), v.peers.replicas(next.voters))
 	}
 	if err := v.node.ProposeConfChange(change); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 		return fmt.Errorf("propose a change of the quorum's members: %w", err)
@@ -188,7 +188,7 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 // If the leader fails in between, the controller with the longest log may still go by the old
 // voters, of which no majority is left. The one that knows the new voters cannot win against it.
 func (v *Voter) adoptChange() error {
-	index := v.newer.changed
+	index := v.peers.newer.changed
 	if index <= max(v.members.changed, v.store.applied.index) || index > v.store.raft.last {
 		return nil
 	}
@@ -201,10 +201,10 @@ func (v *Voter) adoptChange() error {
 		return err
 	}
 	next := v.members.after(index, change.GetChanges()[0].GetType(), m, joins)
-	if !bytes.Equal(next.append(nil), v.newer.append(nil)) {
+	if !bytes.Equal(next.append(nil), v.peers.newer.append(nil)) {
 		return nil
 	}
-	if err := v.dropTransfer(); err != nil { // its snapshot may have older members
+	if err := v.transfers.drop(); err != nil { // its snapshot may have older members
 		return err
 	}
 	return v.changeMembers(e)
@@ -234,7 +234,7 @@ func (v *Voter) greet(m member, joins bool) error {
 		return v.proposeMember(pb.ConfChangeAddLearnerNode, m, joins)
 	}
 	named := v.log.view().voters
-	if voters := v.replicas(v.members.voters); !sameVoters(named, voters) {
+	if voters := v.peers.replicas(v.members.voters); !sameVoters(named, voters) {
 		err := v.node.Propose(appendVotersBatch(nil, time.Now().UnixMilli(), voters))
 		if err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 			return fmt.Errorf("propose the addresses of the voters: %w", err)
@@ -344,35 +344,4 @@ func (v *Voter) progress(m member) (has uint64) {
 		}
 	})
 	return has
-}
-
-// replicas returns members with their addresses.
-func (v *Voter) replicas(members []member) []Replica {
-	list := make([]Replica, 0, len(members))
-	for _, m := range members {
-		list = append(list, Replica{NodeID: m.nodeID, DirectoryID: m.directory, Endpoints: v.endpoints(m)})
-	}
-	return list
-}
-
-// endpoints returns where another voter listens: as it said itself, else as the log says of that
-// directory, else as configured.
-func (v *Voter) endpoints(m member) []Endpoint {
-	if m == v.self {
-		return v.o.Endpoints
-	}
-	if at, ok := v.places[m]; ok {
-		return at
-	}
-	for _, r := range v.log.view().voters {
-		if r.NodeID == m.nodeID && r.DirectoryID == m.directory && len(r.Endpoints) > 0 {
-			return r.Endpoints
-		}
-	}
-	for _, r := range v.o.Voters {
-		if r.NodeID == m.nodeID {
-			return r.Endpoints
-		}
-	}
-	return nil
 }

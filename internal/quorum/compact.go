@@ -33,11 +33,6 @@ func (v *Voter) SaveSnapshot(id SnapshotID, write func(emit func(value []byte)) 
 	return cmp.Or(ran, err)
 }
 
-// LacksSnapshot reports whether another node waits for a snapshot that is still to be written. So
-// it is after this voter has gone on from the log of Apache Kafka, and when the newest one or the
-// metadata log is corrupt. After a repair this voter needs one itself.
-func (v *Voter) LacksSnapshot() bool { return v.store.raft.lacking.Load() }
-
 // compact deletes the raft entries up to the last snapshot but one. The new snapshot, id, ends at
 // mark; followers that need deleted entries get it instead. An error means that the disk failed.
 func (vs *voterStore) compact(id SnapshotID, mark raftMark) error {

@@ -197,7 +197,7 @@ func (v *Voter) putBack(proposals []proposal) {
 // ready does what raft asks for, in the order that raft requires.
 func (v *Voter) ready(rd raft.Ready) error {
 	began := time.Now()
-	newTerm, err := v.store.persist(&rd, v.publishTransfer)
+	newTerm, err := v.store.persist(&rd, v.transfers.publish)
 	if err != nil {
 		return err
 	}
@@ -282,7 +282,7 @@ func (v *Voter) announce() error {
 		return nil
 	}
 	v.announced = v.leading
-	voters := v.replicas(v.members.voters)
+	voters := v.peers.replicas(v.members.voters)
 	if sameVoters(v.log.view().voters, voters) {
 		voters = nil
 	}
@@ -302,7 +302,7 @@ func (v *Voter) tick() error {
 	} else if v.unheard++; v.unheard%ticksPerElection == 0 {
 		v.sayHello()
 	}
-	if err := v.tickTransfers(); err != nil {
+	if err := v.transfers.tick(v.node, v.store.applied.index); err != nil {
 		return err
 	}
 	v.noteSilence()

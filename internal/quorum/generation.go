@@ -35,7 +35,7 @@ func (v *Voter) checkGeneration(from member, group *membership) (outdated bool, 
 	if v.members.founded() && !unused && group.generation() > v.members.generation() {
 		return false, v.store.guard.bar(supersededFile, fmt.Sprintf("controller %d belongs to a quorum that has replaced the one of this controller (ottla quorum recover)", from.nodeID))
 	}
-	if group.generation() >= max(v.members.generation(), v.newer.generation()) {
+	if group.generation() >= max(v.members.generation(), v.peers.newer.generation()) {
 		return false, nil
 	}
 	if v.outdated != from {
@@ -99,7 +99,7 @@ func (g *voteGuard) startAsNew() string {
 func (v *Voter) greetMissing() {
 	for _, m := range v.members.voters {
 		if ticks := v.silent[m]; ticks > 0 && ticks%ticksPerElection == 0 {
-			v.sayHelloTo(m)
+			v.peers.send(m, helloKind, v.introduce())
 		}
 	}
 }

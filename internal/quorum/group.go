@@ -157,7 +157,7 @@ func appendBool(b []byte, yes bool) []byte {
 func (v *Voter) introduction() introduction {
 	return introduction{
 		group: *v.members, joins: v.joins(), copied: v.store.copied || v.o.Belongs, offer: v.store.inheritance.own(),
-		who: v.replicas(append([]member{v.self}, v.members.voters...)), standing: v.store.standing(),
+		who: v.peers.replicas(append([]member{v.self}, v.members.voters...)), standing: v.store.standing(),
 	}
 }
 
@@ -187,22 +187,7 @@ func (v *Voter) joins() bool {
 }
 
 // sayHello tells the others who this voter is, where it listens, and what it knows of the group.
-func (v *Voter) sayHello() {
-	body, told := v.introduce(), []Endpoint{v.o.Endpoints[0]}
-	for _, r := range slices.Concat(v.o.Voters, v.log.view().voters, v.replicas(v.newer.voters)) {
-		if at, ok := endpointAt(v.o.Endpoints[0].Name, r.Endpoints); ok && !slices.Contains(told, at) {
-			told = append(told, at)
-			v.sendTo(at, member{nodeID: r.NodeID}, helloKind, body)
-		}
-	}
-}
-
-// sayHelloTo says hello to one member, if its address is known.
-func (v *Voter) sayHelloTo(m member) {
-	if at, ok := endpointAt(v.o.Endpoints[0].Name, v.endpoints(m)); ok {
-		v.sendTo(at, member{nodeID: m.nodeID}, helloKind, v.introduce())
-	}
-}
+func (v *Voter) sayHello() { v.peers.broadcastHello(v.introduce()) }
 
 // meet takes in how another voter introduced itself. It returns false if that makes no sense.
 func (v *Voter) meet(m *message) (i introduction, ok bool) {
@@ -211,20 +196,9 @@ func (v *Voter) meet(m *message) (i introduction, ok bool) {
 		v.senseless(m, err)
 		return i, false
 	}
-	if len(v.places) > maxMembers {
-		clear(v.places) // somebody makes up ids
-	}
-	v.places[m.from] = i.who[0].Endpoints
+	v.peers.note(m.from, &i)
 	v.rollCall.note(m.from, i.standing)
 	v.contacts.update(m.from.nodeID, func(c *contact) { c.last = i.standing.last })
-	for _, r := range i.who[1:] {
-		if o := (member{r.NodeID, r.DirectoryID}); len(r.Endpoints) > 0 && len(v.endpoints(o)) == 0 {
-			v.places[o] = r.Endpoints
-		}
-	}
-	if i.group.changed > max(v.members.changed, v.newer.changed) {
-		v.newer = i.group
-	}
 	v.store.inheritance.note(m.from.nodeID, i.offer)
 	return i, true
 }
@@ -237,7 +211,7 @@ func (v *Voter) hello(m *message) error {
 		return nil
 	}
 	// The reply of Step does not replace this welcome, which proves that the other is reachable.
-	v.send(m.from, welcomeKind, v.introduce())
+	v.peers.send(m.from, welcomeKind, v.introduce())
 	if outdated, err := v.checkGeneration(m.from, &i.group); outdated || err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func (v *Voter) giveUpLapsed() error {
 		return nil
 	}
 	v.leading, v.leader, v.metrics.proposed = 0, raft.None, nil
-	clear(v.outgoing)
+	clear(v.transfers.outgoing)
 	if err := v.startRaft(); err != nil {
 		return err
 	}

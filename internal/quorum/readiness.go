@@ -65,7 +65,7 @@ func (v *Voter) updateStatus() {
 	s := Status{PeersRespond: v.leader != raft.None, NoVote: v.members.founded() && !votes}
 	if !r.started {
 		s.Pending = v.pendingStart()
-		s.PeersRespond = s.PeersRespond || len(v.contacts.onlyOutbound(v.otherVoters())) > 0
+		s.PeersRespond = s.PeersRespond || len(v.contacts.onlyOutbound(v.peers.otherVoters())) > 0
 		r.started = s.Pending == ""
 	} else if v.leader == raft.None && time.Since(r.leaderless) > v.leaseTime() {
 		s.Pending = noLeaderKnown
@@ -85,7 +85,7 @@ func (v *Voter) pendingStart() string {
 	if !v.members.founded() {
 		return "it is not a member of the metadata quorum yet, which takes an active controller, or all controllers of a new cluster"
 	}
-	others := v.otherVoters()
+	others := v.peers.otherVoters()
 	if nodes := v.contacts.onlyOutbound(others); len(nodes) > 0 {
 		return v.unreachableFrom(nodes)
 	}
@@ -93,7 +93,7 @@ func (v *Voter) pendingStart() string {
 		return fmt.Sprintf("controllers %v reach this one, and it cannot reach them: %s", nodes, addressAdvice)
 	}
 	if v.node == nil {
-		return fmt.Sprintf("it waits for controllers %v before it votes, as they may have entries that it lacks", v.rollCall.awaited(v.self, v.newestVoters()))
+		return fmt.Sprintf("it waits for controllers %v before it votes, as they may have entries that it lacks", v.rollCall.awaited(v.self, v.peers.newestVoters()))
 	}
 	if v.leader == raft.None {
 		return noLeaderKnown
@@ -119,24 +119,6 @@ func (v *Voter) unreachableFrom(nodes []int32) string {
 	return fmt.Sprintf("controllers %v respond, and have not reached this one at %s: %s", nodes, v.o.Endpoints[0], addressAdvice)
 }
 
-// newestVoters returns the voters of the newest membership that this voter knows of.
-func (v *Voter) newestVoters() []member {
-	if v.newer.changed > v.members.changed {
-		return v.newer.voters
-	}
-	return v.members.voters
-}
-
-// otherVoters returns the node ids of newestVoters, except for this node's.
-func (v *Voter) otherVoters() (nodes []int32) {
-	for _, m := range v.newestVoters() {
-		if m.nodeID != v.self.nodeID {
-			nodes = append(nodes, m.nodeID)
-		}
-	}
-	return nodes
-}
-
 // probeContacts says hello to the voters that lack one direction of contact with this one, until
 // its start is complete. Followers send each other nothing else. It is called once a tick.
 func (v *Voter) probeContacts() {
@@ -146,9 +128,9 @@ func (v *Voter) probeContacts() {
 	if v.readiness.ticks++; v.readiness.ticks%greetTicks != 0 {
 		return
 	}
-	for _, m := range v.newestVoters() {
+	for _, m := range v.peers.newestVoters() {
 		if m.nodeID != v.self.nodeID && !v.contacts.isMutual(m.nodeID) {
-			v.sayHelloTo(m)
+			v.peers.send(m, helloKind, v.introduce())
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (v *Voter) receive(m *message) (err error) {
 	case welcomeKind:
 		err = v.welcome(m)
 	case chunkRequestKind:
-		v.serveChunk(m)
+		v.transfers.serveChunk(m)
 	case chunkKind:
 		err = v.receiveChunk(m)
 	default:
@@ -74,14 +74,29 @@ func (v *Voter) receive(m *message) (err error) {
 	return v.tryStartRaft()
 }
 
+// receiveChunk handles a piece of a checkpoint, and installs the checkpoint after the last one.
+func (v *Voter) receiveChunk(m *message) error {
+	snapshot, err := v.transfers.receiveChunk(m)
+	if snapshot == nil {
+		return err
+	}
+	_ = v.node.Step(snapshot) // after an error the message was too late, which is normal
+	if err := v.settle(); err != nil {
+		return err
+	}
+	// If raft has restored the snapshot, the transfer is over and this does nothing. Otherwise raft
+	// no longer wants it, as when another voter leads, and the file would be left behind.
+	return v.transfers.drop()
+}
+
 func (v *Voter) receiveRaft(m *message) error {
 	if v.node == nil {
 		return nil
 	}
 	// A voter may have been added by an entry that this one does not have yet, or does not know to
 	// be committed. Its vote may be needed for that.
-	if !v.members.contains(m.from) && !v.newer.contains(m.from) {
-		v.send(m.from, welcomeKind, v.introduce()) // it learns that it is no member
+	if !v.members.contains(m.from) && !v.peers.newer.contains(m.from) {
+		v.peers.send(m.from, welcomeKind, v.introduce()) // it learns that it is no member
 		return nil
 	}
 	rm := new(pb.Message)
@@ -102,10 +117,10 @@ func (v *Voter) receiveRaft(m *message) error {
 		return nil
 	}
 	if rm.GetType() == pb.MsgSnap {
-		return v.beginTransfer(m.from, rm)
+		return v.transfers.begin(m.from, rm, v.members.changed)
 	}
 	// Otherwise it says hello, so that the log names it, or to learn where the leader listens.
-	if rm.GetFrom() == v.leader && v.isNamed() && len(v.endpoints(m.from)) > 0 {
+	if rm.GetFrom() == v.leader && v.isNamed() && len(v.peers.endpoints(m.from)) > 0 {
 		v.unheard = 0
 	}
 	if rm.GetType() == pb.MsgVote {
@@ -121,7 +136,7 @@ func (v *Voter) sendRaft(rm *pb.Message) {
 	}
 	to, ok := v.members.find(rm.GetTo())
 	if !ok {
-		if to, ok = v.newer.find(rm.GetTo()); !ok {
+		if to, ok = v.peers.newer.find(rm.GetTo()); !ok {
 			return
 		}
 	}
@@ -130,22 +145,7 @@ func (v *Voter) sendRaft(rm *pb.Message) {
 		panic(fmt.Sprintf("quorum: marshal %v: %v", rm.GetType(), err)) // raft's own messages always can be
 	}
 	if rm.GetType() == pb.MsgSnap {
-		v.outgoing[rm.GetTo()] = 0
+		v.transfers.outgoing[rm.GetTo()] = 0
 	}
-	v.send(to, raftKind, body)
-}
-
-// send sends a message to another voter, if it is known where that listens.
-func (v *Voter) send(to member, kind messageKind, body []byte) {
-	if at, ok := endpointAt(v.o.Endpoints[0].Name, v.endpoints(to)); ok {
-		v.sendTo(at, to, kind, body)
-	}
-}
-
-func (v *Voter) sendTo(at Endpoint, to member, kind messageKind, body []byte) {
-	if v.o.Send == nil {
-		return
-	}
-	m := message{kind: kind, clusterID: v.o.ClusterID, from: v.self, to: to, body: body}
-	v.o.Send(to.nodeID, at, m.encode())
+	v.peers.send(to, raftKind, body)
 }

@@ -126,7 +126,7 @@ func (v *Voter) tryStartRaft() error {
 	if v.node != nil || !v.members.founded() {
 		return nil
 	}
-	c, voters := v.rollCall, v.newestVoters()
+	c, voters := v.rollCall, v.peers.newestVoters()
 	awaited := c.awaited(v.self, voters)
 	switch {
 	case len(awaited) == 0:

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,39 +22,44 @@ import (
 // single larger batch is still sent as a whole.
 const maxFetchBytes = 8 << 20
 
+// A logServer serves the metadata log and its snapshots to other nodes. It runs on the goroutines of
+// its callers and reads only the log's view, so it never waits for the driver.
+//
+// Its rule: only records that are committed and verified leave this node. For corrupt ones it asks
+// for a new snapshot, which the controller writes from memory.
+type logServer struct {
+	o         *VoterOptions
+	log       *metaLog
+	lacking   *atomic.Bool // see [raftLog.lacking]
+	observers observers
+}
+
 // ServeFetch answers an observer's Fetch, versions 12 to 18. If there is nothing new it waits, up
 // to the request's MaxWaitMillis. It serves committed records only, so an observer never has to
 // take any back. The answer names the leader's address at the listener that the request came in by.
-func (v *Voter) ServeFetch(ctx context.Context, listener string, req *kmsg.FetchRequest) *kmsg.FetchResponse {
-	wanted, code := v.fetchPartition(req)
+func (s *logServer) ServeFetch(ctx context.Context, listener string, req *kmsg.FetchRequest) *kmsg.FetchResponse {
+	wanted, code := s.fetchPartition(req)
 	if code != 0 {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = code
 		resp.Topics = []kmsg.FetchResponseTopic{}
 		return resp
 	}
-	if wait := time.Duration(req.MaxWaitMillis) * time.Millisecond; wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, wait)
-		defer cancel()
-	} else {
-		done, cancel := context.WithCancel(ctx)
-		cancel()
-		ctx = done
-	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond)
+	defer cancel()
 	for {
-		view := v.log.view()
-		answer, ready := v.fetch(req, wanted, &view)
+		view := s.log.view()
+		answer, ready := s.fetch(req, wanted, &view)
 		if ready || view.err != nil || view.wait(ctx) != nil {
-			return v.fetchResponse(listener, req, answer, &view)
+			return s.fetchResponse(listener, req, answer, &view)
 		}
 	}
 }
 
 // fetchPartition returns the partition that the request asks for. If it is not the metadata
 // partition alone, it returns the error code of the whole answer.
-func (v *Voter) fetchPartition(req *kmsg.FetchRequest) (*kmsg.FetchRequestTopicPartition, int16) {
-	if req.ClusterID != nil && *req.ClusterID != v.o.ClusterID {
+func (s *logServer) fetchPartition(req *kmsg.FetchRequest) (*kmsg.FetchRequestTopicPartition, int16) {
+	if req.ClusterID != nil && *req.ClusterID != s.o.ClusterID {
 		return nil, kerr.InconsistentClusterID.Code
 	}
 	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 || req.Topics[0].Partitions[0].Partition != 0 {
@@ -67,40 +73,45 @@ func (v *Voter) fetchPartition(req *kmsg.FetchRequest) (*kmsg.FetchRequestTopicP
 }
 
 // fetch returns the answer for the partition. ready is false if it is worth waiting for more.
-func (v *Voter) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition, view *view) (a kmsg.FetchResponseTopicPartition, ready bool) {
+func (s *logServer) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPartition, view *view) (a kmsg.FetchResponseTopicPartition, ready bool) {
 	a = kmsg.NewFetchResponseTopicPartition()
 	a.CurrentLeader.LeaderID, a.CurrentLeader.LeaderEpoch = view.leader.id, view.leader.epoch
 	a.HighWatermark, a.LastStableOffset, a.LogStartOffset = -1, -1, -1
 	a.RecordBatches = []byte{}
-	if a.ErrorCode = v.fetchError(p, view); a.ErrorCode != 0 {
-		// Who knows of a newer leader may be right, and Apache Kafka's brokers ask again at once.
+	if a.ErrorCode = s.fetchError(p, view); a.ErrorCode != 0 {
+		// An observer that knows a later epoch may be right, and this voter may be about to apply
+		// that epoch's LeaderChange. So this one error waits for a newer view. Apache Kafka's
+		// brokers fetch again at once, and would spin until then.
 		return a, a.ErrorCode != kerr.UnknownLeaderEpoch.Code
 	}
 	a.HighWatermark, a.LastStableOffset = view.end.Offset, view.end.Offset
-	a.LogStartOffset = v.log.log.StartOffset()
-	switch v.log.follows(view, p.FetchOffset, p.LastFetchedEpoch) {
+	a.LogStartOffset = s.log.log.StartOffset()
+	switch s.log.follows(view, p.FetchOffset, p.LastFetchedEpoch) {
 	case needsSnapshot:
 		id, _ := view.newestSnapshot()
 		a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
 		return a, true
 	case diverges:
-		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = v.log.log.Epochs().End(p.LastFetchedEpoch, view.end.Offset)
+		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = s.log.log.Epochs().End(p.LastFetchedEpoch, view.end.Offset)
 		return a, true
 	}
-	v.observers.fetched(req, p, view.end.Offset)
+	s.observers.fetched(req, p, view.end.Offset)
+	// An observer that has all records may not know yet that they are committed. It gets the high
+	// watermark at once, and not after its maximum wait.
 	if p.FetchOffset >= view.end.Offset {
 		return a, p.HighWatermark < view.end.Offset
 	}
-	b, err := v.log.verifiedBatches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
+	b, err := s.log.verifiedBatches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
 	if err != nil {
-		v.o.Logger.Error("an observer's fetch could not be served", "offset", p.FetchOffset, "error", err)
+		s.o.Logger.Error("an observer's fetch could not be served", "offset", p.FetchOffset, "error", err)
 		// Only a start repairs the log, and only the leader serves it. A snapshot is written from
-		// memory, and takes the observer past the corruption.
+		// memory, and takes the observer past the corruption. Without one, the observer would fetch
+		// the same batch for as long as this voter leads.
 		if id, _ := view.newestSnapshot(); id.EndOffset > p.FetchOffset {
 			a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
 			return a, true
 		}
-		v.store.raft.lacking.Store(true)
+		s.lacking.Store(true)
 		a.ErrorCode = kerr.UnknownServerError.Code
 		return a, true
 	}
@@ -112,29 +123,29 @@ func fetchBytes(asked int32) int { return int(max(0, min(asked, maxFetchBytes)))
 
 // fetchError returns the error code of a fetch that does not fit the log or its leader; 0 if it
 // does. Source: KafkaRaftClient.handleFetchRequest.
-func (v *Voter) fetchError(p *kmsg.FetchRequestTopicPartition, view *view) int16 {
+func (s *logServer) fetchError(p *kmsg.FetchRequestTopicPartition, view *view) int16 {
 	if p.FetchOffset < 0 || p.LastFetchedEpoch < 0 || p.CurrentLeaderEpoch < 0 || p.LastFetchedEpoch > p.CurrentLeaderEpoch {
 		return kerr.InvalidRequest.Code
 	}
-	return v.leaderError(p.CurrentLeaderEpoch, view)
+	return s.leaderError(p.CurrentLeaderEpoch, view)
 }
 
 // leaderError returns the error code for a caller that takes us for the leader of an epoch; 0 if we
 // are.
-func (v *Voter) leaderError(epoch int32, view *view) int16 {
+func (s *logServer) leaderError(epoch int32, view *view) int16 {
 	switch {
 	case epoch < view.leader.epoch:
 		return kerr.FencedLeaderEpoch.Code
 	case epoch > view.leader.epoch:
 		return kerr.UnknownLeaderEpoch.Code
-	case view.leader.id != v.self.nodeID || view.err != nil:
+	case view.leader.id != s.o.NodeID || view.err != nil:
 		return kerr.NotLeaderForPartition.Code
 	}
 	return 0
 }
 
 // fetchResponse returns the whole answer: the partition's, and the leader's address.
-func (v *Voter) fetchResponse(listener string, req *kmsg.FetchRequest, a kmsg.FetchResponseTopicPartition, view *view) *kmsg.FetchResponse {
+func (s *logServer) fetchResponse(listener string, req *kmsg.FetchRequest, a kmsg.FetchResponseTopicPartition, view *view) *kmsg.FetchResponse {
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
 	topic := kmsg.NewFetchResponseTopic()
 	topic.Topic, topic.TopicID = Topic, uuid.Metadata
@@ -182,20 +193,20 @@ func (m *metaLog) follows(view *view, offset int64, epoch int32) following {
 	return followsOn
 }
 
-// ServeFetchSnapshot answers an observer's FetchSnapshot. listener is as for [Voter.ServeFetch].
-func (v *Voter) ServeFetchSnapshot(listener string, req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
+// ServeFetchSnapshot answers an observer's FetchSnapshot. listener is as for ServeFetch.
+func (s *logServer) ServeFetchSnapshot(listener string, req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapshotResponse {
 	resp := req.ResponseKind().(*kmsg.FetchSnapshotResponse)
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{}
-	if req.ClusterID != nil && *req.ClusterID != v.o.ClusterID {
+	if req.ClusterID != nil && *req.ClusterID != s.o.ClusterID {
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	}
-	view := v.log.view()
+	view := s.log.view()
 	for _, t := range req.Topics {
 		topic := kmsg.NewFetchSnapshotResponseTopic()
 		topic.Topic = t.Topic
 		for i := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, v.fetchSnapshot(req, t.Topic, &t.Partitions[i], &view))
+			topic.Partitions = append(topic.Partitions, s.fetchSnapshot(req, t.Topic, &t.Partitions[i], &view))
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
@@ -207,7 +218,7 @@ func (v *Voter) ServeFetchSnapshot(listener string, req *kmsg.FetchSnapshotReque
 	return resp
 }
 
-func (v *Voter) fetchSnapshot(req *kmsg.FetchSnapshotRequest, topic string, p *kmsg.FetchSnapshotRequestTopicPartition, view *view) kmsg.FetchSnapshotResponseTopicPartition {
+func (s *logServer) fetchSnapshot(req *kmsg.FetchSnapshotRequest, topic string, p *kmsg.FetchSnapshotRequestTopicPartition, view *view) kmsg.FetchSnapshotResponseTopicPartition {
 	a := kmsg.NewFetchSnapshotResponseTopicPartition()
 	a.Partition = p.Partition
 	a.CurrentLeader.LeaderID, a.CurrentLeader.LeaderEpoch = view.leader.id, view.leader.epoch
@@ -217,24 +228,42 @@ func (v *Voter) fetchSnapshot(req *kmsg.FetchSnapshotRequest, topic string, p *k
 		a.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		return a
 	}
-	if a.ErrorCode = v.leaderError(p.CurrentLeaderEpoch, view); a.ErrorCode != 0 {
+	if a.ErrorCode = s.leaderError(p.CurrentLeaderEpoch, view); a.ErrorCode != 0 {
 		return a
 	}
 	id := SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
-	b, size, err := v.readSnapshot(id, p.Position, fetchBytes(req.MaxBytes))
+	b, size, err := s.readSnapshot(id, p.Position, fetchBytes(req.MaxBytes))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		a.ErrorCode = kerr.SnapshotNotFound.Code
 	case errors.Is(err, errPosition):
 		a.ErrorCode = kerr.PositionOutOfRange.Code
 	case err != nil:
-		v.o.Logger.Error("an observer's fetch of a snapshot could not be served", "snapshot", id, "error", err)
+		s.o.Logger.Error("an observer's fetch of a snapshot could not be served", "snapshot", id, "error", err)
 		a.ErrorCode = kerr.UnknownServerError.Code
 	default:
 		a.Size, a.Bytes = size, b
 	}
 	return a
 }
+
+// readSnapshot returns a piece of a checkpoint for another node, and the size of the file. Before
+// the first piece it checks the whole file. If that is corrupt, the controller writes a new one.
+func (s *logServer) readSnapshot(id SnapshotID, position int64, maxBytes int) ([]byte, int64, error) {
+	if position == 0 {
+		err := checkSnapshot(s.o.FS, checkpointPath(s.log.dir, id))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.lacking.Store(true)
+			return nil, 0, err
+		}
+	}
+	return readSnapshot(s.o.FS, s.log.dir, id, position, maxBytes)
+}
+
+// LacksSnapshot reports whether another node waits for a snapshot that is still to be written. So
+// it is after this voter has continued from the log of Apache Kafka, and when the newest one or the
+// metadata log is corrupt. After a repair this voter needs one itself.
+func (s *logServer) LacksSnapshot() bool { return s.lacking.Load() }
 
 // observerSession is how long an observer is listed after its last fetch
 // (LeaderState.OBSERVER_SESSION_TIMEOUT_MS).

@@ -96,7 +96,7 @@ func (v *Voter) stallCause(now time.Time) string {
 			lagging = append(lagging, m.nodeID)
 		}
 	}
-	oneWay := v.contacts.onlyOutbound(v.otherVoters())
+	oneWay := v.contacts.onlyOutbound(v.peers.otherVoters())
 	switch {
 	case w.slowestWrite > w.timeout:
 		return fmt.Sprintf("a write to this controller's disk took %s: check the disk, or give metadata.log.dir one of its own", w.slowestWrite.Round(time.Millisecond))

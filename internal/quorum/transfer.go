@@ -11,158 +11,157 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// How a follower gets a checkpoint, when its leader no longer has the entries that it needs. Raft's
-// snapshot message only names the checkpoint. The follower holds that message back and asks for the
-// file, piece by piece. It asks again for a piece that does not come. When the file is whole and
-// sound, the follower gives the message to raft, and installs the checkpoint before it looks at
-// another message. So a transfer is either under way or over.
+// transfers moves checkpoints to followers that need entries which their leader no longer has.
+// Raft's snapshot message only names the checkpoint. The follower holds that message back, and
+// requests the file piece by piece. Only the driver uses it.
+//
+// Its rule: raft gets a snapshot message only when the file is complete, synced and verified. The
+// driver then installs the checkpoint before it looks at another message. So a transfer is either
+// under way or over, and raft never acknowledges a snapshot that this voter does not have.
+type transfers struct {
+	o      *VoterOptions
+	dir    string // of the metadata log
+	peers  *peers
+	server *logServer
+
+	// incoming is the checkpoint that this voter is fetching from the leader; nil if none.
+	incoming *transfer
+	// outgoing has, by raft id, the ticks since each follower that is fetching a checkpoint last
+	// requested a piece.
+	outgoing map[uint64]int
+}
 
 // A transfer is a checkpoint of which this voter still lacks a piece.
 type transfer struct {
-	from     member
-	message  *pb.Message // raft's; it waits for the file
-	id       SnapshotID
-	file     vfs.File
-	position int64 // bytes received so far
-	asked    int64 // where the last piece ends that was asked for
-	idle     int   // ticks since the last piece came
+	from      member
+	message   *pb.Message // raft's; it waits for the file
+	id        SnapshotID
+	file      vfs.File
+	position  int64 // bytes received so far
+	requested int64 // where the last piece ends that was requested
+	idle      int   // ticks since the last piece came
 }
 
-// beginTransfer begins to fetch the checkpoint that a snapshot message names.
-func (v *Voter) beginTransfer(from member, m *pb.Message) error {
+// begin begins to fetch the checkpoint that a snapshot message names. changed is that of this
+// voter's membership.
+func (ts *transfers) begin(from member, m *pb.Message, changed uint64) error {
 	id, group, err := decodeSnapshotData(m.GetSnapshot().GetData())
 	if err != nil {
-		v.o.Logger.Warn("dropped an invalid message from another controller", "node", from.nodeID, "error", err)
+		ts.o.Logger.Warn("dropped an invalid message from another controller", "node", from.nodeID, "error", err)
 		return nil
 	}
-	if group.changed < v.members.changed { // a new leader has not applied all yet, and sends it again
+	// A new leader may not have applied the last change of the members yet. Its snapshot would undo
+	// that change here, and a membership must only go forward. The leader sends the snapshot again.
+	if group.changed < changed {
 		return nil
 	}
-	if t := v.incoming; t != nil && t.id == id && t.from == from {
-		t.message = m // its term may be newer
+	if t := ts.incoming; t != nil && t.id == id && t.from == from {
+		// The leader sends the same snapshot again, so the pieces that have come are still of use.
+		// The message is replaced, since raft would ignore one whose term is over.
+		t.message = m
 		return nil
 	}
-	if err := v.dropTransfer(); err != nil {
+	if err := ts.drop(); err != nil {
 		return err
 	}
-	file, err := v.o.FS.Create(checkpointPath(v.log.dir, id) + partSuffix)
+	file, err := ts.o.FS.Create(checkpointPath(ts.dir, id) + partSuffix)
 	if err != nil {
 		return fmt.Errorf("create snapshot: %w", err)
 	}
-	v.incoming = &transfer{from: from, message: m, id: id, file: file}
-	v.askForChunk()
+	ts.incoming = &transfer{from: from, message: m, id: id, file: file}
+	ts.requestMissing()
 	return nil
 }
 
-// dropTransfer gives up fetching a checkpoint and removes the unfinished file.
-func (v *Voter) dropTransfer() error {
-	t := v.incoming
+// drop stops fetching a checkpoint and removes the unfinished file.
+func (ts *transfers) drop() error {
+	t := ts.incoming
 	if t == nil {
 		return nil
 	}
-	v.incoming = nil
-	return errors.Join(t.file.Close(), ignoreNotExist(v.o.FS.Remove(checkpointPath(v.log.dir, t.id)+partSuffix)))
+	ts.incoming = nil
+	return errors.Join(t.file.Close(), ignoreNotExist(ts.o.FS.Remove(checkpointPath(ts.dir, t.id)+partSuffix)))
 }
 
 // chunkWindow is how many pieces may be in flight, so that a round trip does not bound the rate as
 // much. Raft's heartbeats wait behind them.
 const chunkWindow = 4
 
-// askForChunk asks for the first piece that is missing, and forgets what else was asked for.
-func (v *Voter) askForChunk() {
-	v.incoming.asked = v.incoming.position
-	v.askUpTo(v.incoming.position + 1)
+// requestMissing requests the first piece that is missing, and forgets the other requests.
+func (ts *transfers) requestMissing() {
+	ts.incoming.requested = ts.incoming.position
+	ts.requestUpTo(ts.incoming.position + 1)
 }
 
-// askUpTo asks for the pieces that begin below end and were not asked for yet.
-func (v *Voter) askUpTo(end int64) {
-	t := v.incoming
-	for t.asked = max(t.asked, t.position); t.asked < end; t.asked += chunkBytes {
-		c := chunk{id: t.id, position: t.asked}
-		v.send(t.from, chunkRequestKind, c.encode())
+// requestUpTo requests the pieces that begin below end and were not requested yet.
+func (ts *transfers) requestUpTo(end int64) {
+	t := ts.incoming
+	for t.requested = max(t.requested, t.position); t.requested < end; t.requested += chunkBytes {
+		c := chunk{id: t.id, position: t.requested}
+		ts.peers.send(t.from, chunkRequestKind, c.encode())
 	}
 }
 
-// serveChunk sends a follower the piece of a checkpoint that it asked for.
-func (v *Voter) serveChunk(m *message) {
+// serveChunk sends a follower the piece of a checkpoint that it has requested.
+func (ts *transfers) serveChunk(m *message) {
 	c, err := decodeChunk(m.body)
 	if err == nil {
-		c.bytes, c.size, err = v.readSnapshot(c.id, c.position, chunkBytes)
+		c.bytes, c.size, err = ts.server.readSnapshot(c.id, c.position, chunkBytes)
 	}
 	if err != nil {
-		v.o.Logger.Warn("cannot send the requested snapshot to another controller", "node", m.from.nodeID, "snapshot", c.id, "error", err)
+		ts.o.Logger.Warn("cannot send the requested snapshot to another controller", "node", m.from.nodeID, "snapshot", c.id, "error", err)
 		return
 	}
-	if _, ok := v.outgoing[m.from.raftID()]; ok {
-		v.outgoing[m.from.raftID()] = 0
+	if _, ok := ts.outgoing[m.from.raftID()]; ok {
+		ts.outgoing[m.from.raftID()] = 0
 	}
-	v.send(m.from, chunkKind, c.encode())
+	ts.peers.send(m.from, chunkKind, c.encode())
 }
 
-// readSnapshot returns a piece of a checkpoint for another node, and the size of the file. Before
-// the first piece it checks the whole file. If that is damaged, the controller writes a new one.
-func (v *Voter) readSnapshot(id SnapshotID, position int64, maxBytes int) ([]byte, int64, error) {
-	if position == 0 {
-		err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, id))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			v.store.raft.lacking.Store(true)
-			return nil, 0, err
-		}
-	}
-	return readSnapshot(v.o.FS, v.log.dir, id, position, maxBytes)
-}
-
-// receiveChunk writes a piece and asks for the next ones. After the last piece it ends the
-// transfer.
-func (v *Voter) receiveChunk(m *message) error {
+// receiveChunk writes a piece and requests the next ones. After the last piece it returns raft's
+// snapshot message. If the file is corrupt, it drops the transfer instead.
+func (ts *transfers) receiveChunk(m *message) (snapshot *pb.Message, err error) {
 	c, err := decodeChunk(m.body)
-	t := v.incoming
-	if err != nil || t == nil || c.id != t.id || c.position != t.position || len(c.bytes) == 0 {
-		return nil // it came twice, or too late
+	t := ts.incoming
+	// Pieces are written in order only, so that position alone says what is missing. Any other
+	// piece is a duplicate, is of an earlier transfer, or follows one that was lost. In the last
+	// case tick requests it again.
+	isNext := t != nil && c.id == t.id && c.position == t.position
+	if err != nil || !isNext || len(c.bytes) == 0 {
+		return nil, nil
 	}
 	if _, err := t.file.WriteAt(c.bytes, t.position); err != nil {
-		return fmt.Errorf("write snapshot: %w", err)
+		return nil, fmt.Errorf("write snapshot: %w", err)
 	}
 	t.position, t.idle = t.position+int64(len(c.bytes)), 0
 	if t.position < c.size {
-		v.askUpTo(min(c.size, t.position+chunkWindow*chunkBytes))
-		return nil
+		ts.requestUpTo(min(c.size, t.position+chunkWindow*chunkBytes))
+		return nil, nil
 	}
-	return v.finishTransfer()
-}
-
-// finishTransfer installs the checkpoint that has come as a whole. It drops the file if that is
-// damaged, or if raft does not want it any more because another voter leads.
-func (v *Voter) finishTransfer() error {
-	t := v.incoming
 	if err := t.file.Sync(); err != nil {
-		return fmt.Errorf("write snapshot: %w", err)
+		return nil, fmt.Errorf("write snapshot: %w", err)
 	}
-	if err := checkSnapshot(v.o.FS, checkpointPath(v.log.dir, t.id)+partSuffix); err != nil {
-		v.o.Logger.Warn("another controller sent a corrupt snapshot", "node", t.from.nodeID, "error", err)
-		return v.dropTransfer()
+	if err := checkSnapshot(ts.o.FS, checkpointPath(ts.dir, t.id)+partSuffix); err != nil {
+		ts.o.Logger.Warn("another controller sent a corrupt snapshot", "node", t.from.nodeID, "error", err)
+		return nil, ts.drop()
 	}
-	_ = v.node.Step(t.message) // after an error the message was too late, which is normal
-	if err := v.settle(); err != nil {
-		return err
-	}
-	return v.dropTransfer() // this does nothing if settle installed it
+	return t.message, nil
 }
 
-// publishTransfer ends the transfer of a checkpoint, and gives its file the final name.
-func (v *Voter) publishTransfer(id SnapshotID) error {
-	t := v.incoming
+// publish ends the transfer of a checkpoint, and gives its file the final name.
+func (ts *transfers) publish(id SnapshotID) error {
+	t := ts.incoming
 	if t == nil || t.id != id {
 		return fmt.Errorf("raft restores the snapshot %v, which was not fetched", id)
 	}
-	v.incoming = nil
-	path := checkpointPath(v.log.dir, id)
+	ts.incoming = nil
+	path := checkpointPath(ts.dir, id)
 	err := t.file.Close()
 	if err == nil {
-		err = v.o.FS.Rename(path+partSuffix, path)
+		err = ts.o.FS.Rename(path+partSuffix, path)
 	}
 	if err == nil {
-		err = v.o.FS.SyncDir(v.log.dir)
+		err = ts.o.FS.SyncDir(ts.dir)
 	}
 	if err != nil {
 		return fmt.Errorf("write snapshot %s: %w", path, err)
@@ -170,26 +169,31 @@ func (v *Voter) publishTransfer(id SnapshotID) error {
 	return nil
 }
 
-// tickTransfers tells raft about followers that have stopped asking. It asks again for pieces that
-// did not come, unless another leader has meanwhile sent the entries that the checkpoint covers.
-func (v *Voter) tickTransfers() error {
-	for id, idle := range v.outgoing {
-		if v.outgoing[id]++; idle >= transferTicks {
-			delete(v.outgoing, id)
-			v.node.ReportSnapshot(id, raft.SnapshotFailure)
+// tick handles the timeouts of both directions. applied is the last entry that this voter has
+// applied.
+func (ts *transfers) tick(node *raft.RawNode, applied uint64) error {
+	// After a snapshot message, raft sends a follower no entries until it hears the outcome. If the
+	// message was lost, or the follower has dropped the transfer, only this report makes raft try
+	// again.
+	for id, idle := range ts.outgoing {
+		if ts.outgoing[id]++; idle >= transferTicks {
+			delete(ts.outgoing, id)
+			node.ReportSnapshot(id, raft.SnapshotFailure)
 		}
 	}
-	t := v.incoming
+	t := ts.incoming
 	if t == nil {
 		return nil
 	}
 	if t.idle++; t.idle%ticksPerElection != 0 {
 		return nil
 	}
-	if t.message.GetSnapshot().GetMetadata().GetIndex() <= v.store.applied.index {
-		return v.dropTransfer()
+	// Another leader has meanwhile sent the entries that the checkpoint covers. Without this check,
+	// the follower would request it for ever from a controller that may no longer have it.
+	if t.message.GetSnapshot().GetMetadata().GetIndex() <= applied {
+		return ts.drop()
 	}
-	v.askForChunk()
+	ts.requestMissing()
 	return nil
 }
 

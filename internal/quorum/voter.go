@@ -87,12 +87,12 @@ const (
 // into the inbox and gives it to raft. Then, in this order, it writes what raft wants on disk,
 // sends raft's messages, and appends committed entries to the metadata log.
 type Voter struct {
-	o         *VoterOptions
-	self      member
-	log       *metaLog
-	observers observers
-	contacts  *contacts
-	metrics   *voterMetrics
+	logServer
+	o        *VoterOptions
+	self     member
+	log      *metaLog
+	contacts *contacts
+	metrics  *voterMetrics
 
 	wake chan struct{} // capacity 1
 	stop chan struct{} // closed by Close
@@ -112,15 +112,13 @@ type Voter struct {
 	// Only the driver uses the fields below.
 
 	store     *voterStore
-	members   *membership   // that of the store's state
+	members   *membership // that of the store's state
+	peers     peers
+	transfers transfers
 	node      *raft.RawNode // nil until this voter is a member of a group, and during the roll call
 	known     map[int32]uuid.UUID
 	rollCall  *rollCall
 	readiness readiness
-	// newer is the newest membership that another voter told, if it is newer than that of state.
-	newer membership
-	// places is where other voters said that they listen.
-	places map[member][]Endpoint
 	// silent has, for each member that does not answer this leader, the ticks since it last did.
 	silent map[member]int
 	// responded has, for each voter, when it last responded to this one as its leader.
@@ -143,11 +141,6 @@ type Voter struct {
 	// patience is for how many ticks this voter begins no other election. It took that long to
 	// write its own vote, and the others may take as long for theirs.
 	patience int
-	// incoming is the checkpoint that this voter is fetching from the leader; nil if none.
-	incoming *transfer
-	// outgoing has, for each follower that is fetching a checkpoint from us, the ticks since it
-	// last asked for a piece.
-	outgoing map[uint64]int
 }
 
 // An inbox holds what other goroutines have for the driver.
@@ -180,11 +173,13 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 	}
 	v := &Voter{
 		o: &o, self: store.self, store: store, log: store.log, members: &store.state.membership,
-		known: make(map[int32]uuid.UUID), outgoing: make(map[uint64]int),
-		places: make(map[member][]Endpoint), silent: make(map[member]int), goals: make(map[member]uint64),
+		logServer: logServer{o: &o, log: store.log, lacking: &store.raft.lacking},
+		known:     make(map[int32]uuid.UUID), silent: make(map[member]int), goals: make(map[member]uint64),
 		responded: make(map[member]time.Time), contacts: newContacts(o.ElectionTimeout),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
 	}
+	v.peers = peers{o: &o, self: v.self, log: v.log, members: v.members, places: make(map[member][]Endpoint)}
+	v.transfers = transfers{o: &o, dir: v.log.dir, peers: &v.peers, server: &v.logServer, outgoing: make(map[uint64]int)}
 	if v.metrics, err = newVoterMetrics(v, o.Registerer); err != nil {
 		return nil, errors.Join(err, store.close())
 	}
@@ -384,7 +379,7 @@ func (v *Voter) Close() error {
 	}
 	<-v.done
 	v.metrics.unregister(v.o.Registerer)
-	return errors.Join(v.dropTransfer(), v.store.close())
+	return errors.Join(v.transfers.drop(), v.store.close())
 }
 
 // signal wakes the driver; the caller holds mu.

@@ -479,8 +479,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "the active controller sends brokers a corrupt batch", file: "internal/quorum/serve.go",
-		old:  "v.log.verifiedBatches(p.FetchOffset",
-		new:  "v.log.batches(p.FetchOffset",
+		old:  "s.log.verifiedBatches(p.FetchOffset",
+		new:  "s.log.batches(p.FetchOffset",
 		test: "TestObserverPassesCorruptBatch",
 	},
 }
