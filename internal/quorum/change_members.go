@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"ottla/internal/base/sleep"
@@ -44,7 +43,7 @@ func (v *Voter) AddVoter(ctx context.Context, r Replica) error {
 			why = fmt.Sprintf("no controller %d with directory %s follows the metadata quorum: start it, with controller.quorum.bootstrap.servers naming the others", m.nodeID, m.directory)
 			return false, nil
 		}
-		why = fmt.Sprintf("controller %d has not caught up: it has the entries up to %d of %d", m.nodeID, v.progress(m), v.store.applied.index)
+		why = fmt.Sprintf("controller %d has not caught up: it has the entries up to %d of %d", m.nodeID, matchIndex(v.node, m), v.store.applied.index)
 		if slices.Contains(v.members.joining, m) || !v.mayChangeMembers() {
 			return false, nil
 		}
@@ -66,7 +65,7 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 	m, why, proposed := member{r.NodeID, r.DirectoryID}, "", false
 	return v.change(ctx, &why, func() (done bool, err error) {
 		why = "the other voters have not confirmed it"
-		missing := slices.DeleteFunc(v.missingVoters(), func(id int32) bool { return id == m.nodeID })
+		missing := slices.DeleteFunc(v.followers.missingVoters(), func(id int32) bool { return id == m.nodeID })
 		switch {
 		case !slices.Contains(v.members.voters, m) && proposed:
 			return true, nil
@@ -170,8 +169,7 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 	}
 	v.store.state.membership = v.members.after(e.GetIndex(), kind, m, joins)
 	v.node.ApplyConfChange(change)
-	delete(v.silent, m)
-	delete(v.goals, m)
+	v.followers.forget(m)
 	v.o.Logger.Info("the members of the metadata quorum changed", "nodeId", m.nodeID, "directory", m.directory,
 		"votes", kind == pb.ConfChangeAddNode, "follows", kind != pb.ConfChangeRemoveNode, "voters", len(v.members.voters))
 	// After a restart this voter must not go by who voted before.
@@ -243,35 +241,6 @@ func (v *Voter) greet(m member, joins bool) error {
 	return nil
 }
 
-// noteSilence counts for how long each other member has not answered this leader, and notes which
-// voters are missing. It is called once a tick.
-func (v *Voter) noteSilence() {
-	if v.leading == 0 {
-		clear(v.silent)
-		return
-	}
-	v.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if m, ok := v.members.find(id); !ok || p.RecentActive {
-			delete(v.silent, m)
-		} else {
-			v.silent[m]++
-		}
-	})
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.mu.missing = v.missingVoters()
-}
-
-// missingVoters is Missing for the driver. It returns a new slice.
-func (v *Voter) missingVoters() (missing []int32) {
-	for _, m := range v.members.voters {
-		if v.silent[m] > ticksPerElection {
-			missing = append(missing, m.nodeID)
-		}
-	}
-	return missing
-}
-
 // Missing returns the voters that have not answered for longer than an election takes. Only the
 // leader knows them; others return nil. It never waits for the disk.
 func (v *Voter) Missing() []int32 {
@@ -283,65 +252,30 @@ func (v *Voter) Missing() []int32 {
 	return v.mu.missing
 }
 
-// replaceTicks is how long a voter must not have responded to the leader before a controller with
-// the same node id may take its vote. A short pause or a quick restart takes less.
-const replaceTicks = 5 * ticksPerElection
-
-// tendLearners promotes the learners that join and have caught up. It removes a learner that seems
-// to be gone: it has not answered for a long time, or its node has another disk now. If it comes
-// back, it says hello. It is called once a tick.
-//
-// If a voter has the node id of a learner that joins, the learner waits while that voter responds.
-// So two processes with one id never take the vote from each other. Otherwise the voter is demoted,
-// which leaves all that respond, and the learner is promoted by a second change. The membership
-// says that it joins, so any leader can make that change.
-func (v *Voter) tendLearners() error {
-	if v.leading == 0 || len(v.members.learners) == 0 {
+// reconcileLearners removes the learners that are gone, and promotes those that join and have caught
+// up. It proposes at most one change, and is called once a tick.
+func (v *Voter) reconcileLearners() error {
+	if v.leading == 0 {
 		return nil
 	}
-	most := int(observerSession / (v.o.ElectionTimeout / ticksPerElection))
 	for _, m := range v.members.learners {
-		replaced := v.silent[m] > ticksPerElection && slices.ContainsFunc(slices.Concat(v.members.voters, v.members.learners), func(o member) bool {
-			return o.nodeID == m.nodeID && v.silent[o] == 0
-		})
-		if (replaced || v.silent[m] > most) && v.mayChangeMembers() {
+		if v.followers.isGone(m, v.o.ElectionTimeout) && v.mayChangeMembers() {
 			return v.proposeMember(pb.ConfChangeRemoveNode, m, false)
 		}
 	}
 	for _, m := range v.members.joining {
-		old, taken := v.members.voterOn(m.nodeID)
-		if v.silent[m] > ticksPerElection || taken && v.silent[old] <= replaceTicks {
-			delete(v.goals, m) // it has to catch up again after the wait
+		if !v.followers.mayPromote(m, matchIndex(v.node, m), v.store.applied.index) || !v.mayChangeMembers() {
 			continue
 		}
-		if v.caughtUp(m) && v.mayChangeMembers() {
-			if taken {
-				v.o.Logger.Warn("replacing an unresponsive voter by a controller with the same node id and another disk",
-					"nodeId", m.nodeID, "directory", old.directory, "newDirectory", m.directory)
-				return v.proposeMember(pb.ConfChangeAddLearnerNode, old, false)
-			}
-			return v.proposeMember(pb.ConfChangeAddNode, m, false)
+		// Raft changes one member at a time. The unresponsive voter with the same node id is demoted
+		// first, which leaves all voters that respond. The membership still says that the learner
+		// joins, so any later leader can promote it by a second change.
+		if old, taken := v.members.voterOn(m.nodeID); taken {
+			v.o.Logger.Warn("replacing an unresponsive voter by a controller with the same node id and another disk",
+				"nodeId", m.nodeID, "directory", old.directory, "newDirectory", m.directory)
+			return v.proposeMember(pb.ConfChangeAddLearnerNode, old, false)
 		}
+		return v.proposeMember(pb.ConfChangeAddNode, m, false)
 	}
 	return nil
-}
-
-// caughtUp reports whether a learner has all that was committed when this was last asked.
-func (v *Voter) caughtUp(m member) bool {
-	goal, asked := v.goals[m]
-	if asked && v.progress(m) >= goal {
-		return true
-	}
-	v.goals[m] = v.store.applied.index
-	return false
-}
-
-// progress returns the last raft entry that a member is known to have.
-func (v *Voter) progress(m member) (has uint64) {
-	v.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == m.raftID() {
-			has = p.Match
-		}
-	})
-	return has
 }

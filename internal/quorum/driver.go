@@ -44,7 +44,7 @@ func (v *Voter) drive() (err error) {
 		if err := v.work(); err != nil {
 			return err
 		}
-		if err := v.giveUpLapsed(); err != nil {
+		if err := v.stepDownIfLapsed(); err != nil {
 			return err
 		}
 		v.publishIntroduction()
@@ -126,7 +126,7 @@ func (v *Voter) startRaft() error {
 	if v.members.voters[0] == v.self {
 		// One voter tries to get elected at once, and again while the others start. If there is a
 		// leader, they refuse it.
-		v.hurry = newHurry(0)
+		v.election.campaignEarly(0)
 		return v.node.Campaign()
 	}
 	return nil
@@ -202,7 +202,7 @@ func (v *Voter) ready(rd raft.Ready) error {
 		return err
 	}
 	if newTerm {
-		v.patience = min(int(time.Since(began)*ticksPerElection/v.o.ElectionTimeout), maxPatience)
+		v.election.noteTermSaved(time.Since(began), v.o.ElectionTimeout)
 	}
 	if rd.SoftState != nil {
 		v.leader, v.leading = rd.SoftState.Lead, 0
@@ -296,7 +296,7 @@ func (v *Voter) tick() error {
 		v.sayHello()
 		return v.tryStartRaft()
 	}
-	v.tickRaft()
+	v.election.tick(v.node, v.leader != raft.None)
 	if v.leading != 0 {
 		v.unheard = 0
 	} else if v.unheard++; v.unheard%ticksPerElection == 0 {
@@ -305,14 +305,19 @@ func (v *Voter) tick() error {
 	if err := v.transfers.tick(v.node, v.store.applied.index); err != nil {
 		return err
 	}
-	v.noteSilence()
+	v.followers.tick(v.node, v.leading != 0)
+	if v.leading != 0 {
+		v.mu.Lock()
+		v.mu.missing = v.followers.missingVoters()
+		v.mu.Unlock()
+	}
 	v.greetMissing()
 	v.probeContacts()
 	v.checkStall()
 	if v.unheard >= ticksPerElection {
 		return v.adoptChange()
 	}
-	return v.tendLearners()
+	return v.reconcileLearners()
 }
 
 // isNamed reports whether the metadata log names the address of this voter. It does not name one

@@ -98,7 +98,7 @@ func (g *voteGuard) startAsNew() string {
 // timeout. Such a voter may have begun the next generation, and then says so.
 func (v *Voter) greetMissing() {
 	for _, m := range v.members.voters {
-		if ticks := v.silent[m]; ticks > 0 && ticks%ticksPerElection == 0 {
+		if ticks := v.followers.unresponsive[m]; ticks > 0 && ticks%ticksPerElection == 0 {
 			v.peers.send(m, helloKind, v.introduce())
 		}
 	}

@@ -6,25 +6,29 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
-	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// leaderLost begins an election if the voter on that node leads. If it was to take the leadership
-// over from this voter, another one is.
-func (v *Voter) leaderLost(node int32) {
-	if v.leading != 0 {
-		if lost := v.raftIDOf(node); lost != raft.None && v.node.BasicStatus().LeadTransferee == lost {
-			v.node.TransferLeader(v.self.raftID()) // raft gives it up, and takes proposals again
-			v.transferLeadership(lost)
-		}
+// handleDisconnect reacts to a broken connection to a node, without waiting for a timeout.
+func (v *Voter) handleDisconnect(node int32) {
+	lost, isVoter := v.members.voterOn(node)
+	if v.node == nil || !isVoter {
 		return
 	}
-	if v.node == nil || v.leader == raft.None || v.leader != v.raftIDOf(node) {
+	// Raft drops all proposals while it transfers the leadership, for up to an election timeout. If
+	// the successor is gone, that time would be lost, and a leader that stops would leave none. A
+	// transfer to the leader itself aborts the one that is under way.
+	if v.leading != 0 && v.node.BasicStatus().LeadTransferee == lost.raftID() {
+		v.node.TransferLeader(v.self.raftID())
+		v.transferLeadership(lost.raftID())
+	}
+	if v.leading != 0 || v.leader != lost.raftID() {
 		return
 	}
-	// From now on this voter votes for another leader, and so do the others that noticed.
+	// A follower refuses its vote for an election timeout after it has last heard from its leader.
+	// Forgetting the leader ends that, here and on the other voters that noticed. If the leader is
+	// alive and has a majority, that refuses the pre-vote, and no term is wasted.
 	_ = v.node.ForgetLeader()
-	rank := 0 // among the others
+	rank := 0 // among the other voters
 	for _, m := range v.members.voters {
 		if m == v.self {
 			break
@@ -33,89 +37,29 @@ func (v *Voter) leaderLost(node int32) {
 			rank++
 		}
 	}
-	v.hurry = newHurry(rank)
+	v.election.campaignEarly(rank)
 }
 
-// A hurry is in which ticks a voter tries to get elected. The zero value is in none.
-type hurry struct {
-	tries int // that are left
-	next  int // ticks until the next one
-	pause int // ticks between two
-}
-
-// newHurry returns the hurry of the voter with that rank. Two that try at the same moment split the
-// votes, and none is elected. Each rank has its own pause, so that this does not go on.
-func newHurry(rank int) hurry { return hurry{tries: hurryTries, next: 1 + rank, pause: 2 + rank} }
-
-// tick reports whether to try now.
-func (h *hurry) tick() bool {
-	if h.tries == 0 {
-		return false
-	}
-	if h.next--; h.next > 0 {
-		return false
-	}
-	h.tries--
-	h.next = h.pause
-	return true
-}
-
-// resolveSplitVote handles another voter's request for a vote. If this voter is a candidate in the
-// same term, each has refused the other, and raft would leave both to a new election timeout.
-// Instead the candidate with the lowest raft id soon tries again, and the others wait for it. It
-// has passed the pre-vote, so its log is recent enough to win.
-func (v *Voter) resolveSplitVote(request *pb.Message) {
-	status, term := v.node.BasicStatus(), request.GetTerm()
-	switch {
-	case status.RaftState != raft.StateCandidate || status.GetTerm() != term || v.yielded == term:
-	case request.GetFrom() < v.self.raftID():
-		v.hurry, v.yielded = hurry{}, term
-	default:
-		v.hurry = hurry{tries: 1, next: splitVoteTicks}
-	}
-}
-
-// tickRaft tells raft that a tick has passed, and tries to get elected if this voter is in a hurry.
-// It does neither while the others may still be writing their votes.
-func (v *Voter) tickRaft() {
-	if v.leader == raft.None && v.patience > 0 {
-		v.patience--
-		return
-	}
-	v.node.Tick()
-	if v.leader != raft.None {
-		v.hurry = hurry{}
-	} else if v.hurry.tick() {
-		_ = v.node.Campaign() // if it cannot now, the next try may
-	}
-}
-
-// transferLeadership asks raft to make a follower the leader, but not the one that is gone. Of the
-// voters that have responded within an election timeout it takes the one with the longest log, and
-// then the one that responded last. It returns false if this voter does not lead or there is none.
+// transferLeadership asks raft to make a follower the leader, but not the one with the raft id gone.
+// It returns false if this voter does not lead, or no follower responds.
 func (v *Voter) transferLeadership(gone uint64) bool {
 	if v.leading == 0 {
 		return false
 	}
-	followers := slices.DeleteFunc(slices.Clone(v.members.voters), func(m member) bool {
-		return m == v.self || m.raftID() == gone || time.Since(v.responded[m]) > v.o.ElectionTimeout
+	candidates := slices.DeleteFunc(slices.Clone(v.members.voters), func(m member) bool {
+		return m == v.self || m.raftID() == gone || time.Since(v.followers.responded[m]) > v.o.ElectionTimeout
 	})
-	if len(followers) == 0 {
+	if len(candidates) == 0 {
 		return false
 	}
-	best := slices.MaxFunc(followers, func(a, b member) int {
-		return cmp.Or(cmp.Compare(v.progress(a), v.progress(b)), v.responded[a].Compare(v.responded[b]))
+	// Raft first brings the successor up to date, so the longest log takes over soonest. In an idle
+	// quorum all logs are equal, also that of a voter which has just stopped. The voter that
+	// responded last is the likeliest to run.
+	best := slices.MaxFunc(candidates, func(a, b member) int {
+		return cmp.Or(cmp.Compare(matchIndex(v.node, a), matchIndex(v.node, b)), v.followers.responded[a].Compare(v.followers.responded[b]))
 	})
 	v.node.TransferLeader(best.raftID())
 	return true
-}
-
-// raftIDOf returns the raft id of the voter on a node; 0 if that is no voter.
-func (v *Voter) raftIDOf(node int32) uint64 {
-	if m, ok := v.members.voterOn(node); ok {
-		return m.raftID()
-	}
-	return raft.None
 }
 
 // leaseTime is how long the driver may take for a turn. After that the other voters have elected
@@ -136,9 +80,9 @@ func (v *Voter) lapse() {
 	v.signal()
 }
 
-// giveUpLapsed has raft begin anew, as a follower, if it still leads in an epoch that has lapsed.
-// Readers were told that this epoch is over, so the voter must not lead in it again.
-func (v *Voter) giveUpLapsed() error {
+// stepDownIfLapsed starts raft again, as a follower, if it still leads in an epoch that has lapsed.
+// Readers have seen that epoch end, so the voter must not lead in it again.
+func (v *Voter) stepDownIfLapsed() error {
 	if !v.hasBegunEpoch() || v.log.view().leader.id != NoLeader {
 		return nil
 	}
@@ -147,5 +91,6 @@ func (v *Voter) giveUpLapsed() error {
 	if err := v.startRaft(); err != nil {
 		return err
 	}
+	// The start may have begun a campaign. Its writes and messages must not wait for the next tick.
 	return v.settle()
 }

@@ -110,7 +110,7 @@ func (v *Voter) receiveRaft(m *message) error {
 	if slices.Contains(v.members.voters, m.from) {
 		v.stall.heard[m.from] = time.Now()
 		if rm.GetType() == pb.MsgHeartbeatResp || rm.GetType() == pb.MsgAppResp {
-			v.responded[m.from] = time.Now()
+			v.followers.responded[m.from] = time.Now()
 		}
 	}
 	if v.rollCall.forbids(rm) {
@@ -124,7 +124,7 @@ func (v *Voter) receiveRaft(m *message) error {
 		v.unheard = 0
 	}
 	if rm.GetType() == pb.MsgVote {
-		v.resolveSplitVote(rm)
+		v.election.resolveSplitVote(v.node.BasicStatus(), rm)
 	}
 	_ = v.node.Step(rm) // after an error the message was too late, which is normal
 	return nil

@@ -398,10 +398,10 @@ func (v *Voter) describe(members []member) []kmsg.DescribeQuorumResponseTopicPar
 				continue
 			}
 			list[i].LogEndOffset = v.store.offsetAt(p.Match)
-			if v.silent[m] > ticksPerElection {
+			if v.followers.isMissing(m) {
 				continue
 			}
-			heard := now - (time.Duration(v.silent[m]) * v.o.ElectionTimeout / ticksPerElection).Milliseconds()
+			heard := now - (time.Duration(v.followers.unresponsive[m]) * v.o.ElectionTimeout / ticksPerElection).Milliseconds()
 			list[i].LastFetchTimestamp = heard
 			if p.Match >= v.store.applied.index {
 				list[i].LastCaughtUpTimestamp = heard

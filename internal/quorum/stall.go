@@ -92,7 +92,7 @@ func (v *Voter) stallCause(now time.Time) string {
 		case m == v.self:
 		case now.Sub(w.heard[m]) >= stallTimeouts*w.timeout:
 			unheard = append(unheard, m.nodeID)
-		case v.leading != 0 && v.progress(m) < w.awaited:
+		case v.leading != 0 && matchIndex(v.node, m) < w.awaited:
 			lagging = append(lagging, m.nodeID)
 		}
 	}

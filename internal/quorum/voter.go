@@ -71,13 +71,6 @@ const (
 	// transferTicks is how long a follower may be silent while it fetches a checkpoint. Then the
 	// transfer counts as failed.
 	transferTicks = 5 * ticksPerElection
-	// maxPatience bounds the patience of a voter whose disk has hung for long.
-	maxPatience = 10 * ticksPerElection
-	// hurryTries is how often a voter tries to get elected after the leader's connection broke.
-	// After that raft's own timer decides.
-	hurryTries = 3
-	// splitVoteTicks is how long a candidate with a rival waits for the votes of the others.
-	splitVoteTicks = 2
 )
 
 // A Voter is one of the controllers that decide what the metadata log holds, or one that gets
@@ -115,16 +108,12 @@ type Voter struct {
 	members   *membership // that of the store's state
 	peers     peers
 	transfers transfers
+	followers followers
+	election  electionTimer
 	node      *raft.RawNode // nil until this voter is a member of a group, and during the roll call
 	known     map[int32]uuid.UUID
 	rollCall  *rollCall
 	readiness readiness
-	// silent has, for each member that does not answer this leader, the ticks since it last did.
-	silent map[member]int
-	// responded has, for each voter, when it last responded to this one as its leader.
-	responded map[member]time.Time
-	// goals has, for each learner that joins the voters, the entry that it must have for that.
-	goals map[member]uint64
 	// unheard counts the ticks since the leader last sent anything. It goes on counting while the
 	// log has not the address of this voter.
 	unheard  int
@@ -136,11 +125,6 @@ type Voter struct {
 	// announced is the last term whose LeaderChange was proposed.
 	announced uint64
 	leader    uint64 // raft id of the leader as raft knows it
-	hurry     hurry
-	yielded   uint64 // the last term whose split vote this voter left to another candidate
-	// patience is for how many ticks this voter begins no other election. It took that long to
-	// write its own vote, and the others may take as long for theirs.
-	patience int
 }
 
 // An inbox holds what other goroutines have for the driver.
@@ -174,12 +158,12 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 	v := &Voter{
 		o: &o, self: store.self, store: store, log: store.log, members: &store.state.membership,
 		logServer: logServer{o: &o, log: store.log, lacking: &store.raft.lacking},
-		known:     make(map[int32]uuid.UUID), silent: make(map[member]int), goals: make(map[member]uint64),
-		responded: make(map[member]time.Time), contacts: newContacts(o.ElectionTimeout),
+		known:     make(map[int32]uuid.UUID), contacts: newContacts(o.ElectionTimeout),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
 	}
 	v.peers = peers{o: &o, self: v.self, log: v.log, members: v.members, places: make(map[member][]Endpoint)}
 	v.transfers = transfers{o: &o, dir: v.log.dir, peers: &v.peers, server: &v.logServer, outgoing: make(map[uint64]int)}
+	v.followers = followers{members: v.members, unresponsive: make(map[member]int), responded: make(map[member]time.Time), goals: make(map[member]uint64)}
 	if v.metrics, err = newVoterMetrics(v, o.Registerer); err != nil {
 		return nil, errors.Join(err, store.close())
 	}
@@ -275,7 +259,7 @@ func (v *Voter) enqueue(b []byte) (message, error) {
 // Disconnected tells the voter that the connection to another one broke. If that one led, the
 // others elect a new leader at once, and do not wait until its silence times out.
 func (v *Voter) Disconnected(node int32) {
-	v.post(func() error { v.leaderLost(node); return nil })
+	v.post(func() error { v.handleDisconnect(node); return nil })
 }
 
 // Resign transfers the leadership to a follower that responds, if this node leads. It returns when

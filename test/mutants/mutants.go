@@ -129,14 +129,14 @@ var mutants = []mutant{
 		new: "	if !slices.Contains(v.members.voters, m) {\n		v.node.ApplyConfChange(change)\n	}\n	v.store.state.membership = v.members.after(e.GetIndex(), kind, m, joins)\n",
 	},
 	{
-		name: "a controller votes before it has caught up", file: "internal/quorum/change_members.go",
-		old: "if v.caughtUp(m) && ",
-		new: "if ",
+		name: "a controller votes before it has caught up", file: "internal/quorum/followers.go",
+		old: "hasGoal && match >= goal {",
+		new: "hasGoal && match >= goal || true {",
 	},
 	{
-		name: "a second process takes the vote of a controller that responds", file: "internal/quorum/change_members.go",
-		old: " || taken && v.silent[old] <= replaceTicks {",
-		new: " {",
+		name: "a second process takes the vote of a controller that responds", file: "internal/quorum/followers.go",
+		old: " || voterResponds {",
+		new: " || voterResponds && false {",
 	},
 	{
 		name: "only a leader tells of a committed change of the voters", file: "internal/quorum/driver.go",

@@ -409,9 +409,9 @@ var scriptMutants = []mutant{
 		script: "registry-foreign-import-while-away.txt",
 	},
 	{
-		name: "a controller with a new disk never replaces its old vote", file: "internal/quorum/change_members.go",
-		old:    "taken && v.silent[old] <= replaceTicks {",
-		new:    "taken {",
+		name: "a controller with a new disk never replaces its old vote", file: "internal/quorum/followers.go",
+		old:    "taken && f.unresponsive[old] <= replaceTicks",
+		new:    "taken && f.unresponsive[old] >= 0",
 		script: "controller-joins-with-new-disk.txt",
 	},
 	{
