@@ -74,10 +74,13 @@ func (v *Voter) RemoveVoter(ctx context.Context, r Replica) error {
 		case len(v.members.voters) == 1:
 			return false, fmt.Errorf("%w: controller %d is the only voter: add another first", kerr.InvalidRequest, m.nodeID)
 		case 2*len(missing) >= len(v.members.voters)-1 && !proposed:
-			// The removal could be committed with this voter's help, but nothing after it.
+			// Half of the remaining voters or more are missing. The removal could be committed with
+			// the help of the voter that it removes, but nothing after it, not even its reversal.
 			return false, fmt.Errorf("%w: without controller %d the voters would have no majority, because controller %d does not respond or has a new disk: start that one, or remove it first",
 				kerr.InvalidRequest, m.nodeID, missing[0])
 		case m == v.self:
+			// A leader that removed itself would step down, and leave the others to an election
+			// timeout. So it transfers the leadership, and the caller repeats the request there.
 			v.transferLeadership(raft.None)
 			return false, nil
 		case !v.mayChangeMembers():
@@ -151,9 +154,10 @@ func (v *Voter) proposeMember(kind pb.ConfChangeType, m member, joins bool) erro
 	return nil
 }
 
-// changeMembers applies a raft entry that changes the members. What this voter learnt of a newer
-// group, it keeps.
+// changeMembers applies a raft entry that changes the members.
 func (v *Voter) changeMembers(e *pb.Entry) error {
+	// The membership can be ahead of the applied entries: it came with a welcome or a snapshot, was
+	// adopted, or was saved before a restart. An older change must not take it back.
 	if e.GetIndex() <= v.members.changed {
 		return nil
 	}
@@ -172,9 +176,11 @@ func (v *Voter) changeMembers(e *pb.Entry) error {
 	v.followers.forget(m)
 	v.o.Logger.Info("the members of the metadata quorum changed", "nodeId", m.nodeID, "directory", m.directory,
 		"votes", kind == pb.ConfChangeAddNode, "follows", kind != pb.ConfChangeRemoveNode, "voters", len(v.members.voters))
-	// After a restart this voter must not go by who voted before.
+	// The state is saved at once, so that a restart does not count the votes of the old members. If
+	// that fails, the record of the vote is not written either: the next start would find it ahead
+	// of the state, and take the disk for an older copy.
 	if err := v.store.saveState(); err != nil {
-		return err // a note that is ahead of the state would pass for a rollback of the disk
+		return err
 	}
 	return v.store.guard.writeVote(v.store.state)
 }
@@ -198,6 +204,8 @@ func (v *Voter) adoptChange() error {
 	if err != nil {
 		return err
 	}
+	// An entry at the same index may still be another change, of a leader that never committed it.
+	// It is applied only if it gives exactly the membership that the other controller has.
 	next := v.members.after(index, change.GetChanges()[0].GetType(), m, joins)
 	if !bytes.Equal(next.append(nil), v.peers.newer.append(nil)) {
 		return nil
@@ -222,13 +230,16 @@ func memberChange(e *pb.Entry) (change *pb.ConfChangeV2, m member, joins bool, b
 	return change, m, batch[0] != 0, batch[1:], nil
 }
 
-// greet has the leader take in another voter that said hello: as a learner if it is no member, or
-// at its new address. joins says that the other wants to vote.
-func (v *Voter) greet(m member, joins bool) error {
+// admit makes the leader take in another voter that said hello: as a learner if it is not a member,
+// or at its new address. joins says that the other wants to vote.
+func (v *Voter) admit(m member, joins bool) error {
+	// The directory was copied from another member, so raft would take the two for one. Adding the
+	// copy as a learner would demote the original. The welcome stops the copy instead.
 	if known, ok := v.members.find(m.raftID()); ok && known != m {
-		return nil // raft would take the two for one; the welcome stops the other
+		return nil
 	}
-	if !v.members.contains(m) || joins && !slices.Contains(v.members.joining, m) && !slices.Contains(v.members.voters, m) {
+	beginsToJoin := joins && !slices.Contains(v.members.joining, m) && !slices.Contains(v.members.voters, m)
+	if !v.members.contains(m) || beginsToJoin {
 		return v.proposeMember(pb.ConfChangeAddLearnerNode, m, joins)
 	}
 	named := v.log.view().voters
@@ -252,8 +263,8 @@ func (v *Voter) Missing() []int32 {
 	return v.mu.missing
 }
 
-// reconcileLearners removes the learners that are gone, and promotes those that join and have caught
-// up. It proposes at most one change, and is called once a tick.
+// reconcileLearners removes the learners that are gone, and promotes those that join and have
+// caught up. It proposes at most one change, and is called once a tick.
 func (v *Voter) reconcileLearners() error {
 	if v.leading == 0 {
 		return nil
@@ -267,9 +278,9 @@ func (v *Voter) reconcileLearners() error {
 		if !v.followers.mayPromote(m, matchIndex(v.node, m), v.store.applied.index) || !v.mayChangeMembers() {
 			continue
 		}
-		// Raft changes one member at a time. The unresponsive voter with the same node id is demoted
-		// first, which leaves all voters that respond. The membership still says that the learner
-		// joins, so any later leader can promote it by a second change.
+		// Raft changes one member at a time. The unresponsive voter with the same node id is
+		// demoted first, which leaves all voters that respond. The membership still says that the
+		// learner joins, so any later leader can promote it by a second change.
 		if old, taken := v.members.voterOn(m.nodeID); taken {
 			v.o.Logger.Warn("replacing an unresponsive voter by a controller with the same node id and another disk",
 				"nodeId", m.nodeID, "directory", old.directory, "newDirectory", m.directory)

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,19 +17,17 @@ func (v *Voter) run() {
 	v.mu.Lock()
 	v.mu.ended = true
 	v.mu.Unlock()
-	if err == nil {
-		v.log.fail(ErrClosed)
-		close(v.done)
-		return
+	if err != nil {
+		v.o.Logger.Error("the metadata quorum lost this voter", "error", err)
 	}
-	v.o.Logger.Error("the metadata quorum lost this voter", "error", err)
-	v.log.fail(err)
+	v.log.fail(cmp.Or(err, ErrClosed))
 	close(v.done)
-	if v.o.OnFailure != nil {
+	if err != nil && v.o.OnFailure != nil {
 		v.o.OnFailure(err)
 	}
 }
 
+// drive takes turns until the voter is closed. An error means that it cannot continue.
 func (v *Voter) drive() (err error) {
 	defer recoverRaft(&err)
 	tick := v.o.ElectionTimeout / ticksPerElection
@@ -49,13 +48,17 @@ func (v *Voter) drive() (err error) {
 		}
 		v.publishIntroduction()
 		v.updateStatus()
+		// The lease ends this voter's leadership if a turn hangs, since the others then elect a new
+		// leader. A lone voter needs none: however slow its disk is, no other voter can lead.
 		if len(v.members.voters) > 1 {
 			lease.Reset(v.leaseTime())
-		} else { // nobody else can lead
+		} else {
 			lease.Stop()
 		}
-		// A lone leader has nothing to time. A lone voter may need ticks to get elected: raft
-		// refuses to campaign at a start that has changes of the members to apply.
+		// A lone leader sends no heartbeats and fears no election, so its ticker stops. But it must
+		// lead first. Raft refuses to campaign at a start that has committed changes of the members
+		// to apply, and only a tick makes it try again. Without ticks, a voter that crashed after
+		// its last peer had left would never lead.
 		if needed := !v.members.isAlone(v.self) || v.leading == 0; needed != ticks {
 			if ticks = needed; ticks {
 				ticker.Reset(tick)
@@ -75,28 +78,30 @@ func (v *Voter) drive() (err error) {
 	}
 }
 
-// begin begins the roll call if the group is founded, and else finds out who the voters are.
+// begin begins the roll call if this voter has a group. Otherwise it finds out who the voters are.
 func (v *Voter) begin() error {
 	v.rollCall = newRollCall(v.o.RollCallTimeout)
 	for _, r := range slices.Concat(v.store.formatted, v.o.Voters) {
 		if !r.DirectoryID.IsZero() {
-			v.learn(member{r.NodeID, r.DirectoryID})
+			v.known[r.NodeID] = r.DirectoryID
 		}
 	}
-	if v.members.founded() {
+	if v.members.bootstrapped() {
 		if !v.members.isAlone(v.self) {
 			v.sayHello()
 		}
 		return v.tryStartRaft()
 	}
+	// If formatting has named another directory for this node, that one stays: this disk is a
+	// replacement, and must not bootstrap a group that the other voters do not have.
 	if _, ok := v.known[v.self.nodeID]; !ok {
-		v.learn(v.self)
+		v.known[v.self.nodeID] = v.self.directory
 	}
 	if v.o.Belongs && !v.store.copied {
 		v.o.Logger.Warn("this node has partitions and no metadata log: waiting for the controllers that have it. If all have lost it, bring back a copy for more than half of them",
 			"dir", v.log.dir)
 	}
-	err := v.found()
+	err := v.bootstrap()
 	if v.node == nil {
 		v.sayHello()
 	}
@@ -124,8 +129,10 @@ func (v *Voter) startRaft() error {
 	}
 	v.node = node
 	if v.members.voters[0] == v.self {
-		// One voter tries to get elected at once, and again while the others start. If there is a
-		// leader, they refuse it.
+		// Raft would wait for an election timeout before its first campaign, and every start of a
+		// cluster would take that long. So one voter campaigns at once, and again while the others
+		// start. Only the first does, since several would split the votes. If there is a leader,
+		// the others refuse the pre-vote, and that leader is not disturbed.
 		v.election.campaignEarly(0)
 		return v.node.Campaign()
 	}
@@ -148,11 +155,11 @@ func (v *Voter) work() error {
 			return err
 		}
 	}
-	return v.settle()
+	return v.drainReady()
 }
 
-// settle does what raft asks for until it asks for nothing more.
-func (v *Voter) settle() error {
+// drainReady does what raft asks for until it asks for nothing more.
+func (v *Voter) drainReady() error {
 	for v.node != nil && v.node.HasReady() {
 		if err := v.stall.write(v.log.dir, func() error { return v.ready(v.node.Ready()) }); err != nil {
 			return err
@@ -165,17 +172,24 @@ func (v *Voter) settle() error {
 	return nil
 }
 
-// propose gives raft the proposals of the epoch in which this voter leads. Raft takes none while it
-// hands the leadership over, nor when it has just lost it. Then they wait, in their order, until
-// raft takes them or another epoch begins.
+// propose gives raft the proposals of the epoch in which this voter leads.
 func (v *Voter) propose(proposals []proposal) error {
 	for i, p := range proposals {
+		// The controller decided this on the state of an epoch that is over. Another leader may
+		// have changed that state since, even if this voter leads again. A LeaderChange tells the
+		// controller that the proposal may be lost.
 		if uint64(p.epoch) != v.leading {
-			continue // of an epoch that is over: a LeaderChange says so
+			continue
 		}
+		// Raft takes no proposal while it transfers the leadership, or when it has just lost it. If
+		// the transfer fails, the epoch continues, and the controller would never learn of a gap in
+		// its batches. So this proposal and all later ones return to the front of the inbox. The
+		// driver tries again after the next tick or message.
 		err := v.node.Propose(p.batch)
 		if errors.Is(err, raft.ErrProposalDropped) {
-			v.putBack(proposals[i:])
+			v.mu.Lock()
+			v.mu.inbox.proposals = append(proposals[i:], v.mu.inbox.proposals...)
+			v.mu.Unlock()
 			return nil
 		}
 		if err != nil {
@@ -184,14 +198,6 @@ func (v *Voter) propose(proposals []proposal) error {
 		v.metrics.proposed = append(v.metrics.proposed, p.at)
 	}
 	return nil
-}
-
-// putBack returns proposals to the inbox, before those that came meanwhile. The driver looks at
-// them after the next tick or message.
-func (v *Voter) putBack(proposals []proposal) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.mu.inbox.proposals = append(proposals, v.mu.inbox.proposals...)
 }
 
 // ready does what raft asks for, in the order that raft requires.
@@ -211,6 +217,9 @@ func (v *Voter) ready(rd raft.Ready) error {
 			v.leading = v.store.state.term
 		}
 	}
+	// Step replies to hellos with the published standing, on another goroutine. It must cover the
+	// new entries before they are sent. Otherwise a voter could acknowledge them, lose them with
+	// its disk, and hear in its roll call of a log that lacks them.
 	v.publishIntroduction()
 	for _, m := range rd.Messages {
 		v.sendRaft(m)
@@ -255,21 +264,28 @@ func (v *Voter) show(batches []byte) error {
 	if err := absorb(batches, &leader, &voters); err != nil {
 		return err
 	}
-	// The log may begin behind the LeaderChange of its last epoch: a snapshot covers that record.
+	// The log may begin after the LeaderChange of its last epoch, because a snapshot covers that
+	// record. Readers would then know no leader until the next election, and this node's broker
+	// could not register. If that epoch is raft's current term, raft's leader stands in for the
+	// record.
 	if epoch := v.store.applied.epoch; leader.epoch < epoch && uint64(epoch) == v.store.state.term {
 		if m, ok := v.members.find(v.leader); ok {
 			leader = leadership{id: m.nodeID, epoch: epoch, offset: -1}
 		}
 	}
+	// No record says that a leader has stepped down, and a voter that is unreachable gets none that
+	// names its successor. Without this, its controller would stay active.
 	if leader.id == v.self.nodeID && uint64(leader.epoch) != v.leading {
-		leader.id = NoLeader // this node led that epoch and does so no longer
+		leader.id = NoLeader
 	}
 	if len(batches) == 0 && leader == old.leader {
 		return nil
 	}
 	v.log.update(func(view *view) {
 		view.end, view.voters = v.log.log.End(), voters
-		if leader != old.leader { // else it stays as it is: it may have lapsed meanwhile
+		// The lease may have lapsed since old was read. Writing an unchanged leader back would
+		// revive a leadership that readers have seen end.
+		if leader != old.leader {
 			view.leader = leader
 		}
 	})
@@ -297,6 +313,8 @@ func (v *Voter) tick() error {
 		return v.tryStartRaft()
 	}
 	v.election.tick(v.node, v.leader != raft.None)
+	// The leader may be sending to an old address, or may have dropped this member. Raft's messages
+	// repair neither, but a hello does.
 	if v.leading != 0 {
 		v.unheard = 0
 	} else if v.unheard++; v.unheard%ticksPerElection == 0 {
@@ -313,7 +331,9 @@ func (v *Voter) tick() error {
 	}
 	v.greetMissing()
 	v.probeContacts()
-	v.checkStall()
+	v.stall.check(v.leader != raft.None, v.leading != 0, v.store.applied.index, v.store.raft.last, v.stallCause)
+	// While there is a leader, its commit index applies each change of the members. Only a voter
+	// that does not hear from one needs the word of another controller.
 	if v.unheard >= ticksPerElection {
 		return v.adoptChange()
 	}

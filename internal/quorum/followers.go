@@ -15,8 +15,8 @@ const replaceTicks = 5 * ticksPerElection
 // followers is what a leader has observed of the other members: which respond, and which learners
 // have caught up. Only the driver uses it. It proposes nothing itself.
 //
-// Its rule: a member counts as unresponsive only for the ticks in which this voter has led. So a new
-// leader removes or replaces no member before it has waited the whole time itself.
+// Its rule: a member counts as unresponsive only for the ticks in which this voter has led. So a
+// new leader removes or replaces no member before it has waited the whole time itself.
 type followers struct {
 	members *membership
 	// unresponsive has, for each member that does not respond, the ticks since it last did.

@@ -28,11 +28,11 @@ func (g *membership) generation() int64 { return int64(g.changed >> generationSh
 // here. outdated says that a recovery has replaced the other's group. If one has replaced the group
 // of this voter, it returns the error that ends the voter.
 func (v *Voter) checkGeneration(from member, group *membership) (outdated bool, err error) {
-	if !group.founded() {
+	if !group.bootstrapped() {
 		return false, nil
 	}
 	unused := v.members.changed == 0 && v.store.raft.last == 0 // see the end of welcome
-	if v.members.founded() && !unused && group.generation() > v.members.generation() {
+	if v.members.bootstrapped() && !unused && group.generation() > v.members.generation() {
 		return false, v.store.guard.bar(supersededFile, fmt.Sprintf("controller %d belongs to a quorum that has replaced the one of this controller (ottla quorum recover)", from.nodeID))
 	}
 	if group.generation() >= max(v.members.generation(), v.peers.newer.generation()) {
@@ -99,7 +99,7 @@ func (g *voteGuard) startAsNew() string {
 func (v *Voter) greetMissing() {
 	for _, m := range v.members.voters {
 		if ticks := v.followers.unresponsive[m]; ticks > 0 && ticks%ticksPerElection == 0 {
-			v.peers.send(m, helloKind, v.introduce())
+			v.peers.send(m, helloKind, v.introduction().encode())
 		}
 	}
 }

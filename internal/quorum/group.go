@@ -14,8 +14,8 @@ import (
 // told what they know of the raft group.
 //
 // If there is none yet, and this voter is among the configured ones, it learns the directory ids of
-// all of them this way, and founds the group. All of them found the same one. Some of the ids may
-// be in the configuration, or in the checkpoint that formatting left.
+// all of them this way, and bootstraps the group. All of them bootstrap the same one. Some of the
+// ids may be in the configuration, or in the checkpoint that formatting left.
 //
 // If there is a group without this voter, the leader adds it as a learner. So it goes with a new
 // controller, and with one whose disk was emptied, which has another directory id. It votes when an
@@ -25,13 +25,11 @@ import (
 // A voter also says hello when it starts, and when it has heard of no leader for a while: the
 // others may not know where it listens, no longer know it at all, or be of a later generation.
 
-// learn notes the directory id of a voter.
-func (v *Voter) learn(m member) { v.known[m.nodeID] = m.directory }
-
-// found founds the raft group and starts raft, if the directory ids of all voters are known. A
-// voter that is not among the configured ones founds nothing, nor does one with a copy of a
-// metadata log, or with partitions: they show that there is a group.
-func (v *Voter) found() error {
+// bootstrap creates the raft group and starts raft, if the directory ids of all voters are known.
+func (v *Voter) bootstrap() error {
+	// A metadata log of other controllers shows that there is a group, or was. So do partitions. A
+	// new group with an empty log would lose the cluster's metadata. Only the best of the logs that
+	// Apache Kafka left may begin one.
 	if v.store.copied {
 		known, index, isBest := v.store.inheritance.decide()
 		if !isBest {
@@ -42,40 +40,29 @@ func (v *Voter) found() error {
 		}
 		return v.startRaft()
 	}
-	if v.o.Belongs {
-		return nil
-	}
 	var group []member
-	founder := false
 	for _, r := range v.o.Voters {
 		directory, ok := v.known[r.NodeID]
 		if !ok || r.NodeID < 0 {
 			return nil
 		}
-		founder = founder || member{r.NodeID, directory} == v.self // else the disk was formatted for another
 		group = append(group, member{r.NodeID, directory})
 	}
-	if !founder {
+	// If the group lacks this voter, it is not configured as one, or its disk replaces the one that
+	// formatting named. It waits until the leader adds it.
+	if v.o.Belongs || !slices.Contains(group, v.self) {
 		return nil
 	}
-	if i := duplicateRaftID(group); i >= 0 {
-		return fmt.Errorf("controller %d has the directory id %s, which another has as well: one directory was copied to two nodes",
-			group[i].nodeID, group[i].directory)
-	}
-	return v.belongTo(membership{voters: group}, "bootstrapped the metadata quorum")
-}
-
-func duplicateRaftID(group []member) int {
-	for i, m := range group {
+	for i, m := range group { // raft would take two members with one raft id for one
 		if slices.ContainsFunc(group[:i], func(o member) bool { return o.raftID() == m.raftID() }) {
-			return i
+			return fmt.Errorf("controller %d has the directory id %s, which another has as well: one directory was copied to two nodes", m.nodeID, m.directory)
 		}
 	}
-	return -1
+	return v.joinGroup(membership{voters: group}, "bootstrapped the metadata quorum")
 }
 
-// belongTo makes this voter, which has no group yet, a member of one.
-func (v *Voter) belongTo(group membership, how string) error {
+// joinGroup makes this voter, which has no group yet, a member of one.
+func (v *Voter) joinGroup(group membership, how string) error {
 	v.store.state.membership = group
 	if err := v.store.saveState(); err != nil {
 		return err
@@ -91,7 +78,7 @@ type introduction struct {
 	group membership // as the sender knows it
 	joins bool       // the sender wants to vote
 	// copied says that the sender has a metadata log of others, or partitions. So there is or was a
-	// group, and none may be founded with the sender.
+	// group, and none may be bootstrapped with the sender.
 	copied bool
 	offer  *offer // nil: the sender has no log to inherit
 	// who has the sender, and then those of the group, with their addresses.
@@ -103,7 +90,7 @@ type introduction struct {
 // with tag 0. Controllers that do not know it skip it.
 const standingField = "\x01\x00" + string(rune(standingSize))
 
-func (i *introduction) encode() []byte {
+func (i introduction) encode() []byte {
 	b := appendBool(appendBool(i.group.append(nil), i.joins), i.copied)
 	if b = appendBool(b, i.offer != nil); i.offer != nil {
 		b = i.offer.append(b)
@@ -161,12 +148,6 @@ func (v *Voter) introduction() introduction {
 	}
 }
 
-// introduce returns the body of this voter's hellos and welcomes.
-func (v *Voter) introduce() []byte {
-	i := v.introduction()
-	return i.encode()
-}
-
 // publishIntroduction updates the introduction that [Voter.Step] replies with.
 func (v *Voter) publishIntroduction() {
 	i := v.introduction()
@@ -175,25 +156,28 @@ func (v *Voter) publishIntroduction() {
 	v.mu.introduction = i
 }
 
-// joins reports whether this voter wants to vote, and does not yet. If it has lost its vote while
-// it ran, an administrator has removed it, and it does not undo that. The exception is a vote that
-// goes to another directory with its node id.
+// joins reports whether this voter wants to vote, and does not yet.
 func (v *Voter) joins() bool {
 	wantsVote := v.o.Join || v.store.inheritance.own() != nil
 	if !wantsVote || slices.Contains(v.members.voters, v.self) {
 		return false
 	}
-	return !v.readiness.voted || slices.ContainsFunc(slices.Concat(v.members.voters, v.members.joining), func(m member) bool { return m.nodeID == v.self.nodeID })
+	// If it has lost its vote while it ran, an administrator has removed it. Asking again would
+	// undo that at once. The exception is a vote that goes to another directory with its node id:
+	// then the leader has replaced this voter, which waits for the vote like any new disk.
+	hasOwnID := func(m member) bool { return m.nodeID == v.self.nodeID }
+	return !v.readiness.voted || slices.ContainsFunc(slices.Concat(v.members.voters, v.members.joining), hasOwnID)
 }
 
 // sayHello tells the others who this voter is, where it listens, and what it knows of the group.
-func (v *Voter) sayHello() { v.peers.broadcastHello(v.introduce()) }
+func (v *Voter) sayHello() { v.peers.broadcastHello(v.introduction().encode()) }
 
-// meet takes in how another voter introduced itself. It returns false if that makes no sense.
-func (v *Voter) meet(m *message) (i introduction, ok bool) {
+// readIntroduction passes the body of a hello or welcome to the parts that need it. It returns
+// false if the body is invalid.
+func (v *Voter) readIntroduction(m *message) (i introduction, ok bool) {
 	i, err := decodeIntroduction(m.body)
 	if err != nil {
-		v.senseless(m, err)
+		v.logInvalid(m, err)
 		return i, false
 	}
 	v.peers.note(m.from, &i)
@@ -206,29 +190,29 @@ func (v *Voter) meet(m *message) (i introduction, ok bool) {
 // hello answers the hello of another voter. If this voter leads, it makes the other a learner if it
 // is no member, and lets the log name its address if that has changed.
 func (v *Voter) hello(m *message) error {
-	i, ok := v.meet(m)
+	i, ok := v.readIntroduction(m)
 	if !ok {
 		return nil
 	}
 	// The reply of Step does not replace this welcome, which proves that the other is reachable.
-	v.peers.send(m.from, welcomeKind, v.introduce())
+	v.peers.send(m.from, welcomeKind, v.introduction().encode())
 	if outdated, err := v.checkGeneration(m.from, &i.group); outdated || err != nil {
 		return err
 	}
 	if v.mayChangeMembers() {
-		return v.greet(m.from, i.joins)
+		return v.admit(m.from, i.joins)
 	}
 	return nil
 }
 
-// senseless logs that a message was dropped.
-func (v *Voter) senseless(m *message, err error) {
+// logInvalid logs that a message was dropped.
+func (v *Voter) logInvalid(m *message, err error) {
 	v.o.Logger.Warn("dropped an invalid message from another controller", "node", m.from.nodeID, "kind", m.kind, "error", err)
 }
 
 // welcome takes the answer to a hello: who the other voter is, and what it knows of the group.
 func (v *Voter) welcome(m *message) error {
-	i, ok := v.meet(m)
+	i, ok := v.readIntroduction(m)
 	if !ok {
 		return nil
 	}
@@ -237,31 +221,37 @@ func (v *Voter) welcome(m *message) error {
 		return err
 	}
 	switch {
-	case !group.founded() && !v.members.founded():
+	case !group.bootstrapped() && !v.members.bootstrapped():
+		// Neither has a group. If the other has metadata or partitions, there was one. Its
+		// directory id then stays unknown, which keeps this voter from bootstrapping an empty group
+		// with it.
 		if !i.copied {
-			v.learn(m.from)
+			v.known[m.from.nodeID] = m.from.directory
 		}
-		return v.found()
-	case !group.founded() || group.changed < v.members.changed:
+		return v.bootstrap()
+	case !group.bootstrapped() || group.changed < v.members.changed:
 		return nil // the other is behind
 	case group.contains(v.self):
-		// A group that nobody has joined since it was founded has no log that could replace a copy.
-		if v.members.founded() || v.store.copied && group.changed == 0 {
+		// A voter that has a group changes its members only through raft. A voter with a copied
+		// log does not join a group whose members have never changed. Such a group was bootstrapped
+		// with an empty log, and its first entry would delete what may be the last copy.
+		if v.members.bootstrapped() || v.store.copied && group.changed == 0 {
 			return nil
 		}
-		return v.belongTo(group, "joined the metadata quorum")
+		return v.joinGroup(group, "joined the metadata quorum")
 	}
 	if other, ok := group.find(v.self.raftID()); ok {
 		return fmt.Errorf("controller %d has the directory id %s as well: one directory was copied to two nodes. To join as a new controller: %s",
 			other.nodeID, other.directory, v.store.guard.startAsNew())
 	}
-	if !v.stranger {
-		v.stranger = true
+	if !v.loggedUnknown {
+		v.loggedUnknown = true
 		v.o.Logger.Info("the metadata quorum does not know this controller, which asks to follow it", "nodeId", v.self.nodeID, "directory", v.self.directory)
 	}
-	if v.members.founded() && v.members.changed == 0 && v.store.raft.last == 0 {
+	if v.members.bootstrapped() && v.members.changed == 0 && v.store.raft.last == 0 {
 		// The disk was emptied, and formatted with the directory ids of all controllers. So this
-		// voter founded a group that no other belongs to.
+		// voter has bootstrapped a group to which no other belongs. It has no entry of that group,
+		// so leaving loses nothing, and lets it join the real one.
 		v.node, v.store.state.membership = nil, membership{}
 		return v.store.saveState()
 	}

@@ -7,24 +7,24 @@ import (
 	"slices"
 )
 
-// How ottla's controllers go on from the metadata log that several controllers of Apache Kafka
+// How ottla's controllers continue from the metadata log that several controllers of Apache Kafka
 // left. No log has all for certain: its controller may have been behind, or have an end that was
 // never committed. But what was committed is in the logs of more than half, and of those the best
 // has it all: the one with the highest last epoch, and among these the longest. That is how raft
 // and KRaft elect a leader, too.
 //
-// So each controller offers its log, and waits until all others have. Then the one with the best log
-// begins a new quorum behind its end, alone. The others give theirs up, join, and vote as soon as
-// they have caught up. Until then all logs stay as they are, and Apache Kafka could go on with
-// them.
+// So each controller offers its log, and waits until all others have. Then the one with the best
+// log begins a new quorum after its end, alone. The others give theirs up, join, and vote as soon
+// as they have caught up. Until then all logs stay as they are, and Apache Kafka could continue
+// with them.
 
 // An offer is the log that Apache Kafka left to one of several controllers.
 type offer struct {
-	epoch int32 // of its last batch
-	end   int64
-	known uint64  // the newest epoch of which the controller has heard
-	index uint64  // the newest raft entry, if ottla had the directory before
-	heirs []int32 // node ids of the controllers whose logs count, in ascending order
+	epoch       int32 // of its last batch
+	end         int64
+	known       uint64  // the newest epoch of which the controller has heard
+	index       uint64  // the newest raft entry, if ottla had the directory before
+	controllers []int32 // node ids of the controllers whose logs count, in ascending order
 }
 
 // An inheritance collects the offers while this voter waits with a log of Apache Kafka. It is empty
@@ -61,8 +61,8 @@ func (o *offer) append(b []byte) []byte {
 	for _, n := range []uint64{uint64(o.end), o.known, o.index} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	b = binary.BigEndian.AppendUint32(b, uint32(len(o.heirs)))
-	for _, id := range o.heirs {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(o.controllers)))
+	for _, id := range o.controllers {
 		b = binary.BigEndian.AppendUint32(b, uint32(id))
 	}
 	return b
@@ -84,7 +84,7 @@ func takeOffer(b []byte) (o *offer, rest []byte, ok bool) {
 		return nil, nil, false
 	}
 	for ; count > 0; count-- {
-		o.heirs = append(o.heirs, int32(binary.BigEndian.Uint32(b)))
+		o.controllers = append(o.controllers, int32(binary.BigEndian.Uint32(b)))
 		b = b[4:]
 	}
 	return o, b, true
@@ -93,21 +93,21 @@ func takeOffer(b []byte) (o *offer, rest []byte, ok bool) {
 // offerLog has this voter offer the metadata log, which writers wrote. epoch is the newest one that
 // Apache Kafka knew here.
 func (vs *voterStore) offerLog(epoch int32, writers []Replica) error {
-	heirs, err := vs.heirs(writers)
+	controllers, err := vs.countedControllers(writers)
 	if err != nil {
 		return err
 	}
 	view := vs.log.view()
-	own := offer{epoch: vs.log.lastEpoch(&view), end: vs.log.log.End().Offset, index: max(vs.state.mark.index, vs.state.commit, vs.state.changed), heirs: heirs}
+	own := offer{epoch: vs.log.lastEpoch(&view), end: vs.log.log.End().Offset, index: max(vs.state.mark.index, vs.state.commit, vs.state.changed), controllers: controllers}
 	own.known = max(vs.state.term, uint64(max(0, epoch)), uint64(own.epoch))
 	vs.inheritance.offers[vs.self.nodeID] = own
 	return nil
 }
 
-// heirs returns the node ids of the controllers whose logs count. They are all that wrote the log.
-// Where that does not say with which disks, controller.quorum.voters decided who votes, and may
-// leave some out that are gone.
-func (vs *voterStore) heirs(writers []Replica) (ids []int32, err error) {
+// countedControllers returns the node ids of the controllers whose logs count. They are all that
+// wrote the log. Where that does not say with which disks, controller.quorum.voters decided who
+// votes, and may leave some out that are gone.
+func (vs *voterStore) countedControllers(writers []Replica) (ids []int32, err error) {
 	for _, w := range writers {
 		configured := slices.ContainsFunc(vs.o.Voters, func(r Replica) bool { return r.NodeID == w.NodeID })
 		if configured || !w.DirectoryID.IsZero() {
@@ -131,11 +131,11 @@ func (h *inheritance) decide() (known, index uint64, isBest bool) {
 	}
 	known, index = own.known, own.index
 	var awaited []int32
-	for _, id := range own.heirs {
+	for _, id := range own.controllers {
 		// An offer that names other controllers is treated as missing. Two controllers that compare
 		// different sets of logs could each find its own the best, and begin two quorums.
 		o, ok := h.offers[id]
-		if !ok || !slices.Equal(o.heirs, own.heirs) {
+		if !ok || !slices.Equal(o.controllers, own.controllers) {
 			awaited = append(awaited, id)
 			continue
 		}

@@ -40,8 +40,8 @@ func (v *Voter) handleDisconnect(node int32) {
 	v.election.campaignEarly(rank)
 }
 
-// transferLeadership asks raft to make a follower the leader, but not the one with the raft id gone.
-// It returns false if this voter does not lead, or no follower responds.
+// transferLeadership asks raft to make a follower the leader, but not the one with the raft id
+// gone. It returns false if this voter does not lead, or no follower responds.
 func (v *Voter) transferLeadership(gone uint64) bool {
 	if v.leading == 0 {
 		return false
@@ -92,5 +92,5 @@ func (v *Voter) stepDownIfLapsed() error {
 		return err
 	}
 	// The start may have begun a campaign. Its writes and messages must not wait for the next tick.
-	return v.settle()
+	return v.drainReady()
 }

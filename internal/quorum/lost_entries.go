@@ -36,7 +36,7 @@ func (e *holeError) isTornWrite() bool { return e.group <= e.want }
 // after it for a torn write, and truncates the proof.
 func (g *voteGuard) checkEntriesKept(dir string, s *raftState, quorum *quorumState) error {
 	isOlderCopy, hasOtherWriter := g.leastTerm > 0, quorum != nil && s.precedes(quorum.LeaderEpoch)
-	if !s.founded() || isOlderCopy || hasOtherWriter { // the voter continues from the metadata log
+	if !s.bootstrapped() || isOlderCopy || hasOtherWriter { // the voter continues from the metadata log
 		return nil
 	}
 	err := findHole(g.o.FS, dir, s.mark.index)

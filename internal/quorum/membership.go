@@ -25,18 +25,18 @@ func raftID(directory uuid.UUID) uint64 { return binary.BigEndian.Uint64(directo
 // On each controller it only goes forward: what a newer one says is not undone by older entries
 // that come later.
 type membership struct {
-	// voters decide. There are none until the group is founded.
+	// voters decide. There are none until the group is bootstrapped.
 	voters []member
 	// learners get the entries, and have no vote: they have just joined, or were removed from the
 	// voters.
 	learners []member
 	// joining are the learners that vote as soon as they have caught up.
 	joining []member
-	// changed is the raft entry that made it so; 0 if it is as it was founded.
+	// changed is the raft entry that made it so; 0 if it is as it was bootstrapped.
 	changed uint64
 }
 
-func (g *membership) founded() bool { return len(g.voters) > 0 }
+func (g *membership) bootstrapped() bool { return len(g.voters) > 0 }
 
 func (g *membership) contains(m member) bool {
 	return slices.Contains(g.voters, m) || slices.Contains(g.learners, m)

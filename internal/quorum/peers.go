@@ -9,8 +9,8 @@ import (
 // peers knows where the other controllers listen and what they have said of the group, and sends
 // messages to them. Only the driver uses it.
 //
-// Its rule: what another controller says is kept in memory only. It decides where messages go and
-// whose are accepted, but never who votes: that is members, which peers only reads.
+// Its rule: what another controller says is kept in memory only, and apart from members, which
+// peers only reads. A controller's own word on its address counts before any other.
 type peers struct {
 	o       *VoterOptions
 	self    member
@@ -108,7 +108,8 @@ func (p *peers) sendTo(at Endpoint, to member, kind messageKind, body []byte) {
 	}
 }
 
-// broadcastHello sends a hello to each address of a controller that is known, except for this one's.
+// broadcastHello sends a hello to each address of a controller that is known, except for this
+// one's.
 func (p *peers) broadcastHello(body []byte) {
 	sent := []Endpoint{p.o.Endpoints[0]}
 	for _, r := range slices.Concat(p.o.Voters, p.log.view().voters, p.replicas(p.newer.voters)) {

@@ -6,20 +6,28 @@
 // ottla's controllers decide by etcd's raft. Brokers, ottla's and Apache's, follow the log by
 // KRaft's Fetch and FetchSnapshot.
 //
-// Read [Quorum], then [Voter], then driver.go. The other files, by what they are about:
+// Read [Quorum], then [Voter], then driver.go. The parts of a Voter, each with its rule:
 //
-//   - who decides: group.go (how controllers find each other), membership.go, change_members.go,
-//     leadership.go; what they send each other, message.go and receive.go
-//   - when the others can rely on a voter that starts: rollcall.go, contacts.go, readiness.go
+//   - store.go: its files, and the order of their writes. They are statefile.go, raftlog.go with
+//     entry.go, and the metadata log. Their bytes are drawn in docs/reference/format/raft.md
+//   - voted.go: the guard that refuses a voter which has forgotten votes, with lost_entries.go
+//   - peers.go: where the other controllers listen; message.go is what they send each other
+//   - election.go: when to campaign; rollcall.go: when a voter that starts may vote
+//   - followers.go: which members respond to the leader, and which have caught up
+//   - transfer.go: snapshots for followers that lack what compact.go has deleted
+//   - serve.go: fetches of nodes that do not vote; stall.go: why nothing commits
+//
+// The other files, by what they are about:
+//
+//   - the driver's decisions: receive.go, group.go (how controllers find each other),
+//     change_members.go with membership.go, leadership.go
+//   - when the others can rely on a voter that starts: readiness.go, contacts.go
 //   - the metadata log: metalog.go, control.go, checkpoint.go (snapshots); who reads it, cursor.go
-//   - what a voter keeps beside it: statefile.go, raftlog.go with entry.go, voted.go. Their bytes
-//     are drawn in docs/reference/format/raft.md
-//   - a start: recover.go with openlog.go, sound.go, lost_entries.go and repair.go; takeover.go and
+//   - how the store opens: recover.go with openlog.go, sound.go and repair.go; takeover.go and
 //     inherit.go if Apache Kafka wrote the log, with its quorumstate.go
-//   - short logs: compact.go, and transfer.go for who lacks what was deleted
-//   - nodes that do not vote: observer.go asks, with history.go; serve.go answers
-//   - when it goes wrong: stall.go logs why nothing commits; survivor.go recovers a quorum that
-//     lost its majority, and generation.go stops the voters that must not vote any more
+//   - nodes that do not vote: observer.go, with history.go
+//   - a lost majority: survivor.go recovers the quorum, and generation.go stops the voters that
+//     must not vote any more
 //
 // The package does not know what the metadata records mean: packages controller and metadata do.
 package quorum

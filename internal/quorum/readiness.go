@@ -62,7 +62,7 @@ func (v *Voter) updateStatus() {
 	} else if r.leaderless.IsZero() {
 		r.leaderless = time.Now()
 	}
-	s := Status{PeersRespond: v.leader != raft.None, NoVote: v.members.founded() && !votes}
+	s := Status{PeersRespond: v.leader != raft.None, NoVote: v.members.bootstrapped() && !votes}
 	if !r.started {
 		s.Pending = v.pendingStart()
 		s.PeersRespond = s.PeersRespond || len(v.contacts.onlyOutbound(v.peers.otherVoters())) > 0
@@ -82,7 +82,7 @@ const noLeaderKnown = "it knows no active controller"
 
 // pendingStart returns what this voter's start waits for; empty if it is complete.
 func (v *Voter) pendingStart() string {
-	if !v.members.founded() {
+	if !v.members.bootstrapped() {
 		return "it is not a member of the metadata quorum yet, which takes an active controller, or all controllers of a new cluster"
 	}
 	others := v.peers.otherVoters()
@@ -130,7 +130,7 @@ func (v *Voter) probeContacts() {
 	}
 	for _, m := range v.peers.newestVoters() {
 		if m.nodeID != v.self.nodeID && !v.contacts.isMutual(m.nodeID) {
-			v.peers.send(m, helloKind, v.introduce())
+			v.peers.send(m, helloKind, v.introduction().encode())
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (v *Voter) receiveChunk(m *message) error {
 		return err
 	}
 	_ = v.node.Step(snapshot) // after an error the message was too late, which is normal
-	if err := v.settle(); err != nil {
+	if err := v.drainReady(); err != nil {
 		return err
 	}
 	// If raft has restored the snapshot, the transfer is over and this does nothing. Otherwise raft
@@ -89,19 +89,23 @@ func (v *Voter) receiveChunk(m *message) error {
 	return v.transfers.drop()
 }
 
+// receiveRaft gives raft a message of another voter, unless a rule of ottla's holds it back.
 func (v *Voter) receiveRaft(m *message) error {
 	if v.node == nil {
 		return nil
 	}
-	// A voter may have been added by an entry that this one does not have yet, or does not know to
-	// be committed. Its vote may be needed for that.
+	// A controller that is not a member, as one with a replaced disk, must not affect raft. The
+	// welcome tells it so. But a voter may have been added by an entry that this one does not have
+	// yet, or does not know to be committed. Its vote may be needed to elect the leader that brings
+	// that entry, so the newer membership counts too.
 	if !v.members.contains(m.from) && !v.peers.newer.contains(m.from) {
-		v.peers.send(m.from, welcomeKind, v.introduce()) // it learns that it is no member
+		v.peers.send(m.from, welcomeKind, v.introduction().encode())
 		return nil
 	}
+	// No voter forwards proposals. Raft would append one that the controller has never decided.
 	rm := new(pb.Message)
 	if err := proto.Unmarshal(m.body, rm); err != nil || rm.GetFrom() != m.from.raftID() || rm.GetType() == pb.MsgProp {
-		v.senseless(m, err)
+		v.logInvalid(m, err)
 		return nil
 	}
 	if err := cmp.Or(v.checkRollback(rm), v.store.checkCommitted(m.from, rm)); err != nil {
@@ -119,7 +123,9 @@ func (v *Voter) receiveRaft(m *message) error {
 	if rm.GetType() == pb.MsgSnap {
 		return v.transfers.begin(m.from, rm, v.members.changed)
 	}
-	// Otherwise it says hello, so that the log names it, or to learn where the leader listens.
+	// Hearing from the leader is not enough while the log lacks this voter's address, or this voter
+	// lacks the leader's and cannot respond. The count then continues, so that tick says hello,
+	// which exchanges both addresses.
 	if rm.GetFrom() == v.leader && v.isNamed() && len(v.peers.endpoints(m.from)) > 0 {
 		v.unheard = 0
 	}

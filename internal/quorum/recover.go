@@ -59,7 +59,7 @@ func (vs *voterStore) openLogs(dir string, state *raftState) error {
 	}
 	// Without a group, raft's log cannot fill the metadata log again. So its files are checked as
 	// they are, before recovery can take corruption for a torn write and truncate it.
-	if state == nil || !state.founded() {
+	if state == nil || !state.bootstrapped() {
 		if err := checkSound(vs.o.FS, dir); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (vs *voterStore) recoverRaft(dir string, state *raftState, quorum *quorumSt
 		return err
 	}
 	vs.state = state
-	if state == nil || !state.founded() {
+	if state == nil || !state.bootstrapped() {
 		err = vs.adoptLog(log, quorum)
 	} else {
 		err = vs.continueLog(log, quorum)
@@ -198,8 +198,8 @@ func (vs *voterStore) continueLog(log *storage.Log, quorum *quorumState) error {
 	if foreign {
 		return vs.dissolveGroup(quorum)
 	}
-	// Another program has begun an epoch here, and has written no record. Brokers may have seen that
-	// epoch, and would ignore a leader of an earlier one.
+	// Another program has begun an epoch here, and has written no record. Brokers may have seen
+	// that epoch, and would ignore a leader of an earlier one.
 	if s.precedes(quorum.LeaderEpoch) {
 		s.term, s.vote = uint64(quorum.LeaderEpoch), 0
 	}

@@ -87,6 +87,8 @@ func (c *rollCall) awaited(self member, voters []member) (nodes []int32) {
 			unheard, nodes = unheard+1, append(nodes, m.nodeID)
 		}
 	}
+	// What this voter has forgotten was acknowledged by a majority. If the unheard voters and this
+	// one are not a majority, a voter that was heard is part of each, and has reported it.
 	if 2*unheard <= len(voters) {
 		return nil
 	}
@@ -123,7 +125,7 @@ func (c *rollCall) forbids(m *pb.Message) bool {
 // tryStartRaft starts raft if this voter has a group and its roll call is over. Otherwise it does
 // nothing: the driver calls it again after each message and tick.
 func (v *Voter) tryStartRaft() error {
-	if v.node != nil || !v.members.founded() {
+	if v.node != nil || !v.members.bootstrapped() {
 		return nil
 	}
 	c, voters := v.rollCall, v.peers.newestVoters()

@@ -65,7 +65,7 @@ func TestRolledBackVoterAwaitsOthers(t *testing.T) {
 
 func (n *node) introduction() (body []byte) {
 	n.c.t.Helper()
-	if err := n.voter.call(n.c.t.Context(), func() error { body = n.voter.introduce(); return nil }); err != nil {
+	if err := n.voter.call(n.c.t.Context(), func() error { body = n.voter.introduction().encode(); return nil }); err != nil {
 		n.c.t.Fatal(err)
 	}
 	return body

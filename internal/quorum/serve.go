@@ -22,8 +22,8 @@ import (
 // single larger batch is still sent as a whole.
 const maxFetchBytes = 8 << 20
 
-// A logServer serves the metadata log and its snapshots to other nodes. It runs on the goroutines of
-// its callers and reads only the log's view, so it never waits for the driver.
+// A logServer serves the metadata log and its snapshots to other nodes. It runs on the goroutines
+// of its callers and reads only the log's view, so it never waits for the driver.
 //
 // Its rule: only records that are committed and verified leave this node. For corrupt ones it asks
 // for a new snapshot, which the controller writes from memory.

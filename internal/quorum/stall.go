@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"slices"
 	"time"
-
-	"go.etcd.io/raft/v3"
 )
 
 const (
@@ -36,10 +34,6 @@ type stallWatch struct {
 	slowestWrite, longestPause time.Duration
 }
 
-func newStallWatch(logger *slog.Logger, electionTimeout time.Duration) *stallWatch {
-	return &stallWatch{logger: logger, timeout: electionTimeout, heard: make(map[member]time.Time)}
-}
-
 // write runs f, which writes to the disk in dir, and times it.
 func (w *stallWatch) write(dir string, f func() error) error {
 	limit, began := stallTimeouts*w.timeout, time.Now()
@@ -58,34 +52,38 @@ func (w *stallWatch) write(dir string, f func() error) error {
 	return err
 }
 
-// checkStall logs if this voter has waited too long for a leader, or as the leader for a commit. It
-// is called once a tick.
-func (v *Voter) checkStall() {
-	w, now := v.stall, time.Now()
+// check logs if this voter has waited too long for a leader, or as the leader for a commit. applied
+// and last are entries of raft's log. It is called once a tick.
+func (w *stallWatch) check(hasLeader, leads bool, applied, last uint64, cause func(now time.Time) string) {
+	now := time.Now()
 	if !w.tick.IsZero() && !w.since.IsZero() {
 		w.longestPause = max(w.longestPause, now.Sub(w.tick))
 	}
 	w.tick = now
-	if v.leader != raft.None && (v.leading == 0 || v.store.applied.index >= w.awaited) && !w.since.IsZero() {
+	// A busy leader always has entries that are not applied yet. So its wait is for the entry that
+	// was the last when the wait began, and not for the end of the log.
+	isOver := hasLeader && (!leads || applied >= w.awaited)
+	if isOver && !w.since.IsZero() {
 		if !w.logged.IsZero() {
 			w.logger.Info("metadata changes commit again", "after", now.Sub(w.since).Round(time.Millisecond))
 		}
 		w.since, w.logged, w.slowestWrite, w.longestPause = time.Time{}, time.Time{}, 0, 0
 	}
+	waits, mayLog := !hasLeader || leads && applied < last, w.logged.IsZero() || now.Sub(w.logged) >= stallRepeat
 	switch {
-	case w.since.IsZero() && (v.leader == raft.None || v.leading != 0 && v.store.applied.index < v.store.raft.last):
-		w.since, w.awaited = now, v.store.raft.last
+	case w.since.IsZero() && waits:
+		w.since, w.awaited = now, last
 	case w.since.IsZero():
 		w.slowestWrite = 0
-	case now.Sub(w.since) >= stallTimeouts*w.timeout && (w.logged.IsZero() || now.Sub(w.logged) >= stallRepeat):
+	case now.Sub(w.since) >= stallTimeouts*w.timeout && mayLog:
 		w.logged = now
-		w.logger.Warn(stallMessage, "cause", v.stallCause(now), "for", now.Sub(w.since).Round(time.Millisecond), "leads", v.leading != 0)
+		w.logger.Warn(stallMessage, "cause", cause(now), "for", now.Sub(w.since).Round(time.Millisecond), "leads", leads)
 	}
 }
 
 // stallCause returns the likeliest cause of a stall, with its remedy.
 func (v *Voter) stallCause(now time.Time) string {
-	w := v.stall
+	w := &v.stall
 	var unheard, lagging []int32
 	for _, m := range v.members.voters {
 		switch {

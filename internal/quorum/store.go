@@ -11,9 +11,9 @@ import (
 	"ottla/internal/record"
 )
 
-// A voterStore is what a voter has on disk: raft's state file, raft's log, and the metadata log that
-// is built from the committed entries. It knows neither raft's node nor the network. One goroutine
-// uses it: the driver, or the caller of a [Survivor].
+// A voterStore is what a voter has on disk: raft's state file, raft's log, and the metadata log
+// that is built from the committed entries. It knows neither raft's node nor the network. One
+// goroutine uses it: the driver, or the caller of a [Survivor].
 //
 // Its rule: raft's log and the state file hold all that this voter has acknowledged, and the
 // metadata log follows from them. So the first two are synced before [voterStore.persist] returns,
@@ -158,10 +158,10 @@ func (vs *voterStore) unapplied() (batches []byte, end int64, err error) {
 	return batches, end, err
 }
 
-// appendUnapplied appends to the metadata log what only raft's log has, although this voter does not
-// know whether it was committed. A controller of Apache Kafka, which may take the directory over,
-// does not read raft's log, and elects a leader by what the metadata logs have. The next start of
-// this voter truncates these batches again.
+// appendUnapplied appends to the metadata log what only raft's log has, although this voter does
+// not know whether it was committed. A controller of Apache Kafka, which may take the directory
+// over, does not read raft's log, and elects a leader by what the metadata logs have. The next
+// start of this voter truncates these batches again.
 func (vs *voterStore) appendUnapplied() error {
 	if vs.copied {
 		return nil

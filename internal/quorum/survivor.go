@@ -44,7 +44,7 @@ func OpenSurvivor(o VoterOptions) (*Survivor, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; to recover from the metadata log alone, move %s away", err, filepath.Join(dir, raftDir))
 	}
-	if !there && (state == nil || !state.founded()) {
+	if !there && (state == nil || !state.bootstrapped()) {
 		return nil, fmt.Errorf("%s holds no metadata: recover on a controller that has its disk, or copy %s-0 here from a stopped broker", dir, Topic)
 	}
 	s := &Survivor{store: vs}

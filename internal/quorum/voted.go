@@ -26,8 +26,8 @@ type voteGuard struct {
 }
 
 // votedFile tells a voter that has lost its state from a new one, which has none either. It stands
-// beside the metadata log's directory, and says that the voter with this directory id has voted, and
-// in which term last. An emptied disk has another directory id, and is another voter.
+// beside the metadata log's directory, and says that the voter with this directory id has voted,
+// and in which term last. An emptied disk has another directory id, and is another voter.
 const votedFile = "ottla-voter"
 
 const votedFormat = "# This controller has voted. Without %s-0 as it was in this term it must not vote again.\ndirectory.id=%s\nterm=%d\nvoters=%d\nchanged=%d\n"
@@ -126,7 +126,7 @@ func (g *voteGuard) checkVotes(state *raftState) error {
 // begin behind a new base.
 func (g *voteGuard) checkEntriesThere(dir string, s *raftState) error {
 	restarting := s.base.index > 0 && s.mark == s.base && s.commit <= s.base.index
-	if s.term == 0 || restarting || !s.founded() {
+	if s.term == 0 || restarting || !s.bootstrapped() {
 		return nil
 	}
 	files, err := logFiles(g.o.FS, dir)

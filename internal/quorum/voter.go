@@ -68,8 +68,8 @@ const (
 	markEvery = 10_000
 	// maxInbox bounds the messages that wait for the driver. Raft sends again what is dropped.
 	maxInbox = 4096
-	// transferTicks is how long a follower may be silent while it fetches a checkpoint. Then the
-	// transfer counts as failed.
+	// transferTicks is how long a follower may request nothing while it fetches a checkpoint. Then
+	// the transfer counts as failed.
 	transferTicks = 5 * ticksPerElection
 )
 
@@ -79,6 +79,9 @@ const (
 // One goroutine, the driver, owns raft and everything on disk. It takes what other goroutines put
 // into the inbox and gives it to raft. Then, in this order, it writes what raft wants on disk,
 // sends raft's messages, and appends committed entries to the metadata log.
+//
+// The Voter itself is that loop, and the decisions that need several of its parts. The comment of
+// each part's type states the rule that the part keeps.
 type Voter struct {
 	logServer
 	o        *VoterOptions
@@ -104,27 +107,30 @@ type Voter struct {
 
 	// Only the driver uses the fields below.
 
+	// The parts. None of them knows the Voter.
 	store     *voterStore
-	members   *membership // that of the store's state
 	peers     peers
 	transfers transfers
 	followers followers
 	election  electionTimer
-	node      *raft.RawNode // nil until this voter is a member of a group, and during the roll call
-	known     map[int32]uuid.UUID
 	rollCall  *rollCall
-	readiness readiness
-	// unheard counts the ticks since the leader last sent anything. It goes on counting while the
-	// log has not the address of this voter.
-	unheard  int
-	stranger bool // the others said that this voter is no member
-	// outdated is the last controller of an earlier generation that was logged as refused.
-	outdated member
-	stall    *stallWatch
-	leading  uint64 // term in which this voter leads; 0: it does not
+	stall     stallWatch
+
+	node    *raft.RawNode // nil until this voter is a member of a group, and during the roll call
+	members *membership   // that of the store's state
+	leader  uint64        // raft id of the leader as raft knows it
+	leading uint64        // term in which this voter leads; 0: it does not
 	// announced is the last term whose LeaderChange was proposed.
 	announced uint64
-	leader    uint64 // raft id of the leader as raft knows it
+	// unheard counts the ticks since the leader last sent anything. It keeps counting while the log
+	// lacks the address of this voter.
+	unheard   int
+	readiness readiness
+	// known has the directory ids, by node id, with which a new group may be bootstrapped.
+	known         map[int32]uuid.UUID
+	loggedUnknown bool // that the others do not know this voter
+	// outdated is the last controller of an earlier generation that was logged as refused.
+	outdated member
 }
 
 // An inbox holds what other goroutines have for the driver.
@@ -159,7 +165,8 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 		o: &o, self: store.self, store: store, log: store.log, members: &store.state.membership,
 		logServer: logServer{o: &o, log: store.log, lacking: &store.raft.lacking},
 		known:     make(map[int32]uuid.UUID), contacts: newContacts(o.ElectionTimeout),
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}), stall: newStallWatch(o.Logger, o.ElectionTimeout),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		stall: stallWatch{logger: o.Logger, timeout: o.ElectionTimeout, heard: make(map[member]time.Time)},
 	}
 	v.peers = peers{o: &o, self: v.self, log: v.log, members: v.members, places: make(map[member][]Endpoint)}
 	v.transfers = transfers{o: &o, dir: v.log.dir, peers: &v.peers, server: &v.logServer, outgoing: make(map[uint64]int)}
@@ -215,7 +222,8 @@ func (v *Voter) Step(b []byte) (reply []byte, err error) {
 	v.mu.Lock()
 	own, ended := v.mu.introduction, v.mu.ended
 	v.mu.Unlock()
-	if ended || !own.group.founded() {
+	// Only a roll call needs the reply, and a voter without a group has nothing to say to one.
+	if ended || !own.group.bootstrapped() {
 		return nil, nil
 	}
 	welcome := message{kind: welcomeKind, clusterID: v.o.ClusterID, from: v.self, to: m.from, body: own.encode()}
@@ -266,24 +274,14 @@ func (v *Voter) Disconnected(node int32) {
 // another voter leads, or when ctx ends. So this voter takes part in the election, and can name its
 // successor to the brokers. Without such a follower it returns at once.
 func (v *Voter) Resign(ctx context.Context) {
-	begun := make(chan bool, 1)
-	v.post(func() error { begun <- v.transferLeadership(raft.None); return nil })
-	select {
-	case leads := <-begun:
-		if !leads {
-			return
-		}
-	case <-v.done:
-		return
-	case <-ctx.Done(): // the driver waits for its disk
+	begun := false
+	if err := v.call(ctx, func() error { begun = v.transferLeadership(raft.None); return nil }); err != nil || !begun {
 		return
 	}
 	for {
 		view := v.log.view()
-		if view.err != nil || view.leader.id != v.self.nodeID && view.leader.id != NoLeader {
-			return
-		}
-		if view.wait(ctx) != nil {
+		hasSuccessor := view.leader.id != v.self.nodeID && view.leader.id != NoLeader
+		if hasSuccessor || view.err != nil || view.wait(ctx) != nil {
 			return
 		}
 	}
