@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,8 +36,9 @@ func checkpointPath(dir string, id SnapshotID) string {
 }
 
 func parseSnapshotID(name string) (SnapshotID, bool) {
-	offset, epoch, ok := strings.Cut(strings.TrimSuffix(name, checkpointSuffix), "-")
-	if !ok || len(offset) != 20 || len(epoch) != 10 {
+	name, isCheckpoint := strings.CutSuffix(name, checkpointSuffix)
+	offset, epoch, _ := strings.Cut(name, "-")
+	if !isCheckpoint || len(offset) != 20 || len(epoch) != 10 {
 		return SnapshotID{}, false
 	}
 	end, err1 := strconv.ParseInt(offset, 10, 64)
@@ -64,22 +66,14 @@ func listSnapshots(fsys vfs.FS, dir string) ([]SnapshotID, error) {
 	}
 	var ids []SnapshotID
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), checkpointSuffix) {
-			continue
-		}
 		if id, ok := parseSnapshotID(e.Name()); ok && id != bootstrapID {
 			ids = append(ids, id)
 		}
 	}
-	slices.SortFunc(ids, compareSnapshots)
+	slices.SortFunc(ids, func(a, b SnapshotID) int {
+		return cmp.Or(cmp.Compare(a.EndOffset, b.EndOffset), cmp.Compare(a.Epoch, b.Epoch))
+	})
 	return ids, nil
-}
-
-func compareSnapshots(a, b SnapshotID) int {
-	if a.EndOffset != b.EndOffset {
-		return int(max(-1, min(1, a.EndOffset-b.EndOffset)))
-	}
-	return int(a.Epoch) - int(b.Epoch)
 }
 
 // checkpointHead is what the first batch of a checkpoint holds.
@@ -182,13 +176,10 @@ func readCheckpointHead(fsys vfs.FS, dir string, id SnapshotID) (checkpointHead,
 		}
 		return errFirstBatch
 	})
-	if !errors.Is(err, errFirstBatch) && err == nil {
-		err = fmt.Errorf("%s is empty: remove it if an older snapshot or the whole log is there", path)
-	}
 	if errors.Is(err, errFirstBatch) {
-		err = nil
+		return head, nil
 	}
-	return head, err
+	return head, cmp.Or(err, fmt.Errorf("%s is empty: remove it if an older snapshot or the whole log is there", path))
 }
 
 // eachValue calls yield with each metadata record of a checkpoint and checks that it is whole.
@@ -394,10 +385,7 @@ func StoredVoters(fsys vfs.FS, dir string) ([]Replica, error) {
 	if err == nil {
 		head, err = readCheckpointHead(fsys, dir, bootstrapID)
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return head.voters, err
+	return head.voters, ignoreNotExist(err)
 }
 
 // Bootstrap returns the framed records with which the cluster was formatted; none if it was not.
@@ -408,8 +396,5 @@ func (v *Voter) Bootstrap() ([][]byte, error) {
 		values = append(values, slices.Clone(value))
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return values, err
+	return values, ignoreNotExist(err)
 }

@@ -22,21 +22,21 @@ func appendControl(b *record.Builder, timestamp int64, t record.ControlType, m r
 // appendVoters adds the two records that name the voters. Apache Kafka's leader writes the same
 // into a new log.
 func appendVoters(b *record.Builder, timestamp int64, voters []Replica) *record.Builder {
-	m := new(records.VotersRecord)
-	for _, r := range voters {
-		m.Voters = append(m.Voters, votersVoter(r))
-	}
 	appendControl(b, timestamp, record.ControlKRaftVersion, &records.KRaftVersionRecord{KRaftVersion: kraftVersion})
-	return appendControl(b, timestamp, record.ControlKRaftVoters, m)
+	return appendControl(b, timestamp, record.ControlKRaftVoters, votersRecord(voters))
 }
 
-func votersVoter(r Replica) records.VotersVoter {
-	voter := records.VotersVoter{VoterID: r.NodeID, VoterDirectoryID: r.DirectoryID}
-	voter.KRaftVersionFeature.MaxSupportedVersion = kraftVersion
-	for _, e := range r.Endpoints {
-		voter.Endpoints = append(voter.Endpoints, records.VotersEndpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+func votersRecord(voters []Replica) *records.VotersRecord {
+	m := new(records.VotersRecord)
+	for _, r := range voters {
+		voter := records.VotersVoter{VoterID: r.NodeID, VoterDirectoryID: r.DirectoryID}
+		voter.KRaftVersionFeature.MaxSupportedVersion = kraftVersion
+		for _, e := range r.Endpoints {
+			voter.Endpoints = append(voter.Endpoints, records.VotersEndpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+		}
+		m.Voters = append(m.Voters, voter)
 	}
-	return voter
+	return m
 }
 
 // appendVotersBatch appends a control batch that names the voters, and nothing else.
@@ -96,8 +96,9 @@ func absorb(batches []byte, leader *leadership, voters *[]Replica) error {
 		return eachControl(batch, func(t record.ControlType, r record.Record) error {
 			switch t {
 			case record.ControlLeaderChange:
-				id, err := parseLeaderChange(r.Value)
-				*leader = leadership{id: id, epoch: h.LeaderEpoch, offset: r.Offset}
+				change := new(records.LeaderChangeMessage)
+				err := decodeControl(r.Value, change)
+				*leader = leadership{id: change.LeaderID, epoch: h.LeaderEpoch, offset: r.Offset}
 				return err
 			case record.ControlKRaftVoters:
 				var err error
@@ -109,26 +110,12 @@ func absorb(batches []byte, leader *leadership, voters *[]Replica) error {
 	})
 }
 
-// controlVersion returns the version of a control record's value, which begins with it.
-func controlVersion(value []byte) (int16, error) {
-	if len(value) < 2 {
-		return 0, errors.New("a control record has no version: it is truncated")
-	}
-	return int16(value[0])<<8 | int16(value[1]), nil
-}
-
+// decodeControl decodes the value of a control record, which begins with its version.
 func decodeControl(value []byte, m records.Message) error {
-	version, err := controlVersion(value)
-	if err != nil {
-		return err
+	if len(value) < 2 {
+		return errors.New("a control record has no version: it is truncated")
 	}
-	return records.Decode(value, m, version)
-}
-
-func parseLeaderChange(value []byte) (int32, error) {
-	m := new(records.LeaderChangeMessage)
-	err := decodeControl(value, m)
-	return m.LeaderID, err
+	return records.Decode(value, m, int16(value[0])<<8|int16(value[1]))
 }
 
 func parseVoters(value []byte) ([]Replica, error) {

@@ -143,3 +143,24 @@ func (m *metaLog) stored(end storage.Position, yield func(Event) error) error {
 		}
 	}
 }
+
+// A logReader has the methods of [Quorum] that are the same on a voter and an observer.
+type logReader struct{ log *metaLog }
+
+// Leader implements [Quorum].
+func (r logReader) Leader() (id, epoch int32) {
+	l := r.log.view().leader
+	return l.id, l.epoch
+}
+
+// VoterEndpoint implements [Quorum].
+func (r logReader) VoterEndpoint(id int32, listener string) (Endpoint, bool) {
+	view := r.log.view()
+	return view.endpoint(id, listener)
+}
+
+// Cursor implements [Quorum].
+func (r logReader) Cursor() *Cursor { return newCursor(r.log) }
+
+// HighWatermark returns the offset below which everything is committed and can be read here.
+func (r logReader) HighWatermark() int64 { return r.log.view().end.Offset }

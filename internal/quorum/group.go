@@ -100,11 +100,7 @@ func (i introduction) encode() []byte {
 
 // appendUntagged appends a VotersRecord up to its tagged fields.
 func appendUntagged(b []byte, who []Replica) []byte {
-	m := new(records.VotersRecord)
-	for _, r := range who {
-		m.Voters = append(m.Voters, votersVoter(r))
-	}
-	b = records.Append(b, m, 0)
+	b = records.Append(b, votersRecord(who), 0)
 	return b[:len(b)-1] // the count of tagged fields, which is 0
 }
 

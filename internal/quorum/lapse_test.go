@@ -17,7 +17,7 @@ func TestLapseWhileBatchesAreShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = log.close() }()
-	v := &Voter{self: member{nodeID: 1}, log: log, store: &voterStore{state: &raftState{term: 1}}, leading: 1}
+	v := &Voter{self: member{nodeID: 1}, logReader: logReader{log}, store: &voterStore{state: &raftState{term: 1}}, leading: 1}
 	var batches []byte
 	for range 1000 { // so that show takes a while
 		b := record.NewBuilder(nil, record.BatchOptions{})

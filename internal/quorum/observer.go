@@ -62,8 +62,8 @@ const (
 // An Observer follows the metadata log of the controllers, ottla's or Apache's. Its one goroutine,
 // the fetcher, fetches from the leader. Nobody else appends to the log.
 type Observer struct {
+	logReader
 	o      ObserverOptions
-	log    *metaLog
 	ctx    context.Context // of the fetcher
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -130,12 +130,6 @@ func OpenObserver(ctx context.Context, o ObserverOptions) (*Observer, error) {
 	return b, nil
 }
 
-// Leader implements [Quorum].
-func (b *Observer) Leader() (id, epoch int32) {
-	l := b.log.view().leader
-	return l.id, l.epoch
-}
-
 // LeaderEndpoint implements [Quorum].
 func (b *Observer) LeaderEndpoint() (Endpoint, bool) {
 	v := b.log.view()
@@ -145,22 +139,10 @@ func (b *Observer) LeaderEndpoint() (Endpoint, bool) {
 	return v.leader.endpoint, v.leader.endpoint != Endpoint{}
 }
 
-// VoterEndpoint implements [Quorum].
-func (b *Observer) VoterEndpoint(id int32, listener string) (Endpoint, bool) {
-	view := b.log.view()
-	return view.endpoint(id, listener)
-}
-
-// Cursor implements [Quorum].
-func (b *Observer) Cursor() *Cursor { return newCursor(b.log) }
-
 // Stored implements [Quorum].
 func (b *Observer) Stored(yield func(Event) error) error {
 	return b.log.stored(b.log.log.End(), yield)
 }
-
-// HighWatermark does what [Voter.HighWatermark] does.
-func (b *Observer) HighWatermark() int64 { return b.log.view().end.Offset }
 
 // SaveSnapshot implements [Quorum]. It does nothing while a snapshot is being fetched, for that one
 // is newer.

@@ -29,7 +29,7 @@ const maxFetchBytes = 8 << 20
 // for a new snapshot, which the controller writes from memory.
 type logServer struct {
 	o         *VoterOptions
-	log       *metaLog
+	served    *metaLog
 	lacking   *atomic.Bool // see [raftLog.lacking]
 	observers observers
 }
@@ -48,7 +48,7 @@ func (s *logServer) ServeFetch(ctx context.Context, listener string, req *kmsg.F
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	defer cancel()
 	for {
-		view := s.log.view()
+		view := s.served.view()
 		answer, ready := s.fetch(req, wanted, &view)
 		if ready || view.err != nil || view.wait(ctx) != nil {
 			return s.fetchResponse(listener, req, answer, &view)
@@ -85,14 +85,14 @@ func (s *logServer) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicParti
 		return a, a.ErrorCode != kerr.UnknownLeaderEpoch.Code
 	}
 	a.HighWatermark, a.LastStableOffset = view.end.Offset, view.end.Offset
-	a.LogStartOffset = s.log.log.StartOffset()
-	switch s.log.follows(view, p.FetchOffset, p.LastFetchedEpoch) {
+	a.LogStartOffset = s.served.log.StartOffset()
+	switch s.served.follows(view, p.FetchOffset, p.LastFetchedEpoch) {
 	case needsSnapshot:
 		id, _ := view.newestSnapshot()
 		a.SnapshotID.EndOffset, a.SnapshotID.Epoch = id.EndOffset, id.Epoch
 		return a, true
 	case diverges:
-		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = s.log.log.Epochs().End(p.LastFetchedEpoch, view.end.Offset)
+		a.DivergingEpoch.Epoch, a.DivergingEpoch.EndOffset = s.served.log.Epochs().End(p.LastFetchedEpoch, view.end.Offset)
 		return a, true
 	}
 	s.observers.fetched(req, p, view.end.Offset)
@@ -101,7 +101,7 @@ func (s *logServer) fetch(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicParti
 	if p.FetchOffset >= view.end.Offset {
 		return a, p.HighWatermark < view.end.Offset
 	}
-	b, err := s.log.verifiedBatches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
+	b, err := s.served.verifiedBatches(p.FetchOffset, view.end, fetchBytes(req.MaxBytes))
 	if err != nil {
 		s.o.Logger.Error("an observer's fetch could not be served", "offset", p.FetchOffset, "error", err)
 		// Only a start repairs the log, and only the leader serves it. A snapshot is written from
@@ -201,7 +201,7 @@ func (s *logServer) ServeFetchSnapshot(listener string, req *kmsg.FetchSnapshotR
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	}
-	view := s.log.view()
+	view := s.served.view()
 	for _, t := range req.Topics {
 		topic := kmsg.NewFetchSnapshotResponseTopic()
 		topic.Topic = t.Topic
@@ -251,13 +251,13 @@ func (s *logServer) fetchSnapshot(req *kmsg.FetchSnapshotRequest, topic string, 
 // the first piece it checks the whole file. If that is corrupt, the controller writes a new one.
 func (s *logServer) readSnapshot(id SnapshotID, position int64, maxBytes int) ([]byte, int64, error) {
 	if position == 0 {
-		err := checkSnapshot(s.o.FS, checkpointPath(s.log.dir, id))
+		err := checkSnapshot(s.o.FS, checkpointPath(s.served.dir, id))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.lacking.Store(true)
 			return nil, 0, err
 		}
 	}
-	return readSnapshot(s.o.FS, s.log.dir, id, position, maxBytes)
+	return readSnapshot(s.o.FS, s.served.dir, id, position, maxBytes)
 }
 
 // LacksSnapshot reports whether another node waits for a snapshot that is still to be written. So
@@ -299,9 +299,6 @@ func (o *observers) fetched(req *kmsg.FetchRequest, p *kmsg.FetchRequestTopicPar
 	now := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.of == nil {
-		o.of = make(map[observerKey]*observer)
-	}
 	seen := o.of[key]
 	if seen == nil {
 		if len(o.of) >= maxObservers {

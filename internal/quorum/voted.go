@@ -157,18 +157,12 @@ func (g *voteGuard) goOnWithout() string {
 
 // holdsRecords reports whether there is anything of a metadata log in dir.
 func holdsRecords(fsys vfs.FS, dir string) (bool, error) {
-	entries, err := fsys.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+	if snapshots, err := listSnapshots(fsys, dir); err != nil || len(snapshots) > 0 {
+		return err == nil, ignoreNotExist(err)
 	}
-	for _, e := range entries {
-		if id, ok := parseSnapshotID(e.Name()); ok && strings.HasSuffix(e.Name(), checkpointSuffix) && id != bootstrapID {
-			return true, nil
-		}
-		if !strings.HasSuffix(e.Name(), ".log") {
-			continue
-		}
-		if info, err := fsys.Stat(filepath.Join(dir, e.Name())); err != nil || info.Size() > 0 {
+	paths, err := logFiles(fsys, dir)
+	for _, path := range paths {
+		if info, err := fsys.Stat(path); err != nil || info.Size() > 0 {
 			return true, err
 		}
 	}

@@ -83,10 +83,10 @@ const (
 // The Voter itself is that loop, and the decisions that need several of its parts. The comment of
 // each part's type states the rule that the part keeps.
 type Voter struct {
+	logReader
 	logServer
 	o        *VoterOptions
 	self     member
-	log      *metaLog
 	contacts *contacts
 	metrics  *voterMetrics
 
@@ -162,8 +162,8 @@ func OpenVoter(o VoterOptions) (*Voter, error) {
 		return nil, err
 	}
 	v := &Voter{
-		o: &o, self: store.self, store: store, log: store.log, members: &store.state.membership,
-		logServer: logServer{o: &o, log: store.log, lacking: &store.raft.lacking},
+		o: &o, self: store.self, store: store, logReader: logReader{store.log}, members: &store.state.membership,
+		logServer: logServer{o: &o, served: store.log, lacking: &store.raft.lacking, observers: observers{of: make(map[observerKey]*observer)}},
 		known:     make(map[int32]uuid.UUID), contacts: newContacts(o.ElectionTimeout),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 		stall: stallWatch{logger: o.Logger, timeout: o.ElectionTimeout, heard: make(map[member]time.Time)},
@@ -287,12 +287,6 @@ func (v *Voter) Resign(ctx context.Context) {
 	}
 }
 
-// Leader implements [Quorum].
-func (v *Voter) Leader() (id, epoch int32) {
-	l := v.log.view().leader
-	return l.id, l.epoch
-}
-
 // LeaderEndpoint implements [Quorum]. It also knows of a leader that was elected while the driver
 // waits for its disk, so that the node's broker can report that disk.
 func (v *Voter) LeaderEndpoint() (Endpoint, bool) {
@@ -308,15 +302,6 @@ func (v *Voter) LeaderEndpoint() (Endpoint, bool) {
 
 // Voters returns the controllers as the log last named them. The caller must not change them.
 func (v *Voter) Voters() []Replica { return v.log.view().voters }
-
-// VoterEndpoint implements [Quorum].
-func (v *Voter) VoterEndpoint(id int32, listener string) (Endpoint, bool) {
-	view := v.log.view()
-	return view.endpoint(id, listener)
-}
-
-// Cursor implements [Quorum].
-func (v *Voter) Cursor() *Cursor { return newCursor(v.log) }
 
 // Stored implements [Quorum]. The metadata log comes first. What only raft's log has yet, which may
 // be much after a start, comes last.
@@ -346,9 +331,6 @@ func (v *Voter) Stored(yield func(Event) error) error {
 		return yield(event)
 	})
 }
-
-// HighWatermark returns the offset below which everything is committed and can be read here.
-func (v *Voter) HighWatermark() int64 { return v.log.view().end.Offset }
 
 // Close implements [Quorum]. It does not give the leadership up first: see [Voter.Resign].
 func (v *Voter) Close() error {

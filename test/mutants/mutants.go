@@ -479,8 +479,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "the active controller sends brokers a corrupt batch", file: "internal/quorum/serve.go",
-		old:  "s.log.verifiedBatches(p.FetchOffset",
-		new:  "s.log.batches(p.FetchOffset",
+		old:  "s.served.verifiedBatches(p.FetchOffset",
+		new:  "s.served.batches(p.FetchOffset",
 		test: "TestObserverPassesCorruptBatch",
 	},
 }
