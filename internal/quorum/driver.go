@@ -55,7 +55,7 @@ func (v *Voter) drive() (err error) {
 		} else {
 			lease.Stop()
 		}
-		// A lone leader sends no heartbeats and fears no election, so its ticker stops. But it must
+		// A lone leader has no heartbeat to send and no timeout, so its ticker stops. But it must
 		// lead first. Raft refuses to campaign at a start that has committed changes of the members
 		// to apply, and only a tick makes it try again. Without ticks, a voter that crashed after
 		// its last peer had left would never lead.

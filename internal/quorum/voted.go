@@ -32,8 +32,8 @@ const votedFile = "ottla-voter"
 
 const votedFormat = "# This controller has voted. Without %s-0 as it was in this term it must not vote again.\ndirectory.id=%s\nterm=%d\nvoters=%d\nchanged=%d\n"
 
-// checksumKey begins the file's last line, which has the CRC-32C of all before it. Files of 0.9.0
-// and earlier lack the line.
+// checksumKey begins the file's last line, which has the CRC-32C of all before it. Older files
+// lack the line.
 const checksumKey = "crc32c="
 
 var errCorruptVote = errors.New("corrupt")
