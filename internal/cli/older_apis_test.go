@@ -21,6 +21,7 @@ func TestOlderAPIs(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, ottla.Config{Properties: map[string]string{"log.retention.ms": "-1"}})
 	command(t, b.Addr(), "", "topic", "create", "orders")
+	command(t, b.Addr(), "", "config", "set", "cluster", "min.insync.replicas=1")
 	client := clientOf(t, b, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil {
@@ -32,8 +33,14 @@ func TestOlderAPIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectAll(t, string(text), "orders:")
-	expectAll(t, strings.Join(notes, "\n"), "groups are left out", "quotas are left out", "users are left out", "topic orders: retention.ms=-1 is inherited")
+	expectAll(t, string(text), "orders:\n    partitions: 1\n    inheritedConfig:\n      retention.ms: ")
+	if strings.Contains(string(text), "replicationFactor") || strings.Contains(string(text), "min.insync.replicas") {
+		t.Errorf("the export binds a larger cluster to one replica:\n%s", text)
+	}
+	here := startBroker(t, ottla.Config{})
+	command(t, here.Addr(), string(text), "apply", "-f", "-", "--yes")
+	expectAll(t, command(t, here.Addr(), "", "topic", "describe", "orders", "-o", "jsonl"), `"retention.ms":"-1"`)
+	expectAll(t, strings.Join(notes, "\n"), "groups are left out", "quotas are left out", "users are left out")
 
 	reader := backup.NewReader(client, time.Minute)
 	saved, err := reader.Take(t.Context(), nil)

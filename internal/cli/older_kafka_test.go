@@ -77,7 +77,7 @@ func moveFrom(t *testing.T, old string) {
 	run(t, old, ahead, "produce tuned -i jsonl")
 	run(t, old, "", "consume plain --group billing -n 1")
 
-	way := func(name, records string, keepsInherited bool, move func(t *testing.T, here string) (notes string)) {
+	way := func(name, records string, move func(t *testing.T, here string) (notes string)) {
 		t.Run(name, func(t *testing.T) {
 			here := startBroker(t, ottla.Config{Properties: map[string]string{"offsets.topic.num.partitions": "1"}}).Addr()
 			expectAll(t, move(t, here), "segment.bytes=10000 becomes 1048576", "message.downconversion.enable is left out", "difference.max.ms=86400000 becomes")
@@ -86,29 +86,28 @@ func moveFrom(t *testing.T, old string) {
 			if got := command(t, here, "", "consume", "tuned", "-e"); got != records {
 				t.Errorf("the records are %q, want %q", got, records)
 			}
-			if run(t, here, ahead, "produce tuned -i jsonl"); keepsInherited {
-				expectAll(t, command(t, here, "", "topic", "describe", "plain", "-o", "jsonl"), `"retention.ms":"-1"`)
-				run(t, here, ahead, "produce plain -i jsonl")
-			}
+			run(t, here, ahead, "produce tuned -i jsonl")
+			expectAll(t, command(t, here, "", "topic", "describe", "plain", "-o", "jsonl"), `"retention.ms":"-1"`)
+			run(t, here, ahead, "produce plain -i jsonl")
 		})
 	}
-	way("mirror", "ahead\n", true, func(t *testing.T, here string) string {
+	way("mirror", "ahead\n", func(t *testing.T, here string) string {
 		notes := run(t, here, "", "mirror create m --topics .* --source "+old)
 		run(t, here, "", "mirror promote m --yes --idle 100ms")
 		return notes
 	})
-	way("copy", "ahead\n", true, func(t *testing.T, here string) string {
+	way("copy", "ahead\n", func(t *testing.T, here string) string {
 		run(t, old, "", "topic copy plain plain --to-bootstrap-server "+here)
 		return run(t, old, "", "topic copy tuned tuned --to-bootstrap-server "+here)
 	})
-	way("export", "", false, func(t *testing.T, here string) string {
-		expectAll(t, run(t, old, "", "export"), "groups are left out", "topics plain, tuned: retention.ms=-1 is inherited")
+	way("export", "", func(t *testing.T, here string) string {
+		expectAll(t, run(t, old, "", "export"), "groups are left out")
 		file := command(t, old, "", "export")
 		run(t, old, file, "apply -f - --prune --dry-run") // finds no difference
 		_, file, _ = strings.Cut(file, "\n")              // the cluster's id
 		return run(t, here, file, "apply -f - --yes")
 	})
-	way("backup", "", true, func(t *testing.T, here string) string {
+	way("backup", "", func(t *testing.T, here string) string {
 		file := filepath.Join(t.TempDir(), "backup.json")
 		notes := run(t, old, "", "backup", file)
 		run(t, here, "", "restore --yes", file)

@@ -3,10 +3,10 @@ package declare
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.yaml.in/yaml/v3"
 
 	"ottla/internal/admin"
 	"ottla/internal/config/foreign"
@@ -39,10 +39,14 @@ func (c *Cluster) canList(key string) bool {
 	return true
 }
 
-// noteForeignTopic notes how an exported topic of another broker would differ in ottla.
-func (c *Cluster) noteForeignTopic(d described) {
+const inheritedKey = "inheritedConfig"
+
+// exportInherited returns the inherited values that decide which records a topic of another broker
+// keeps, where ottla's defaults differ. It notes how the topic would differ in ottla otherwise.
+func (c *Cluster) exportInherited(d described) *yaml.Node {
+	node := newMapping()
 	if c.apis.IsOttla() {
-		return
+		return node
 	}
 	source := foreign.Settings{}
 	for key := range d.entries {
@@ -57,8 +61,19 @@ func (c *Cluster) noteForeignTopic(d described) {
 		}
 	}
 	for _, key := range translated.InheritedDifferences() {
-		c.topicNotes.Add(d.Name, fmt.Sprintf("%s=%s is inherited, so the file lacks it; ottla's default differs, so declare it to keep it", key, translated[key].Value))
+		put(node, key, plainNode(admin.ForPeople(d.Kind, key, translated[key].Value)))
 	}
+	return node
+}
+
+// settingsOf returns the settings that a topic is to have. Only ottla needs the inherited ones.
+func (p *planner) settingsOf(t topic) settings {
+	all := settings{}
+	if p.apis.IsOttla() {
+		maps.Copy(all, t.inherited)
+	}
+	maps.Copy(all, t.settings)
+	return all
 }
 
 // translate returns the declared settings of a resource in the cluster's terms, and notes how they

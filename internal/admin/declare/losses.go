@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -35,6 +36,7 @@ var hazards = []hazard{
 	{"delete.retention.ms", "compact", lowered, "tombstones are deleted earlier, so slow consumers may miss them"},
 	{"remote.storage.enable", "", func(before, after string) bool { return gains("true")(after, before) }, "the records in tiered storage are deleted"},
 	{"unclean.leader.election.enable", "", gains("true"), "an out-of-sync replica may become leader, which drops acknowledged records"},
+	{config.MinISRKey, "", gains("1"), "a single replica may acknowledge records, which are lost with its disk"},
 	{"ottla.acks.durable", "", gains("false"), "a power loss may drop acknowledged records"},
 	{"ottla.disk.emergency.retention", "", gains("true"), "a full disk deletes records before their retention ends"},
 }
@@ -133,6 +135,9 @@ func known(text string) string { return cmp.Or(text, ",") }
 // ofBroker returns the value for a topic that has none of its own. A topic's description does not
 // tell it: as in Kafka, the synonyms of retention.ms lack log.retention.hours.
 func (c settingsChange) ofBroker(key string) string {
+	if key == config.MinISRKey && c.broker.entries[key].Source == kmsg.ConfigSourceDefaultConfig {
+		return strconv.Itoa(metadata.SafeMinISR) // the default depends on a topic's replicas, and this is the highest
+	}
 	synonyms := []config.Synonym{{Name: key, Factor: 1}}
 	if k := config.Find(kmsg.ConfigResourceTypeTopic, key); k != nil {
 		if synonyms = k.Synonyms; len(synonyms) == 0 {

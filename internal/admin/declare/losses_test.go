@@ -50,6 +50,9 @@ func TestLosses(t *testing.T) {
 		{"remote.storage.enable=true", "", "remote.storage.enable", "tiered storage"},
 		{"", "remote.storage.enable=false", "", ""},
 		{"", "unclean.leader.election.enable=TRUE", "", "out-of-sync"},
+		{"min.insync.replicas=2", "min.insync.replicas=1", "", "single replica"},
+		{"min.insync.replicas=3", "min.insync.replicas=2", "", ""},
+		{"min.insync.replicas=2", "", "min.insync.replicas", ""},
 	} {
 		topic := describedAs(admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: "t"}, broker.DescribeTopic(pairs(c.has), config.Describe{}))
 		got := losses(topic, node, pairs(c.set), strings.Fields(c.drop))
@@ -58,7 +61,10 @@ func TestLosses(t *testing.T) {
 		}
 	}
 	// The cluster's description has no value that is not set dynamically.
-	for set, want := range map[string]int{"log.retention.ms=1000": 1, "log.retention.ms=90000000": 0, "ottla.acks.durable=false": 1, "ottla.acks.durable=true": 0} {
+	for set, want := range map[string]int{
+		"log.retention.ms=1000": 1, "log.retention.ms=90000000": 0, "ottla.acks.durable=false": 1, "ottla.acks.durable=true": 0,
+		"min.insync.replicas=1": 1, "min.insync.replicas=2": 0,
+	} {
 		if got := losses(described{Resource: wholeCluster}, node, pairs(set), nil); len(got) != want {
 			t.Errorf("%s for the cluster: %q", set, got)
 		}

@@ -296,5 +296,9 @@ func (s *clusterSettings) plan(ctx context.Context, p *planner) error {
 
 func (*clusterSettings) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {
 	actual, err := c.describe(ctx, wholeCluster.Kind, []string{""})
+	// Apache Kafka's controller stores a 1 by itself (KIP-966). In a file it would be a choice.
+	if text, _ := actual[""].own(config.MinISRKey); !c.apis.IsOttla() && text != nil && *text == "1" {
+		delete(actual[""].entries, config.MinISRKey)
+	}
 	return actual[""].export(), err
 }

@@ -99,7 +99,7 @@ func (f *Files) readKafkaTopic(metadata mapping, v value) {
 	default:
 		f.section(topicsKey).(topics).add(name, topic{
 			metadata.value, spec.get("partitions").asKubernetes().count(32), spec.get("replicas").asKubernetes().count(16),
-			readSettings(kmsg.ConfigResourceTypeTopic, spec.get("config").entriesAsKubernetes()),
+			readSettings(kmsg.ConfigResourceTypeTopic, spec.get("config").entriesAsKubernetes()), nil,
 		})
 	}
 }

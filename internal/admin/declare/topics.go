@@ -17,6 +17,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
 
@@ -29,12 +30,18 @@ type topic struct {
 	at                            value
 	partitions, replicationFactor int
 	settings                      settings
+	// inherited are the values that the topic had from the brokers of another implementation.
+	inherited settings
 }
 
 func (s topics) read(v value) {
 	for name, entry := range v.mapping().all() {
-		m := entry.fields("partitions", "replicationFactor", "config")
-		s.add(name, topic{entry, m.get("partitions").count(32), m.get("replicationFactor").count(16), readSettings(kmsg.ConfigResourceTypeTopic, m.get("config"))})
+		m := entry.fields("partitions", "replicationFactor", "config", inheritedKey)
+		s.add(name, topic{
+			at: entry, partitions: m.get("partitions").count(32), replicationFactor: m.get("replicationFactor").count(16),
+			settings:  readSettings(kmsg.ConfigResourceTypeTopic, m.get("config")),
+			inherited: readSettings(kmsg.ConfigResourceTypeTopic, m.get(inheritedKey)),
+		})
 	}
 }
 
@@ -120,7 +127,7 @@ func (s topics) plan(ctx context.Context, p *planner) error {
 		case !exists:
 			p.add(s[name].creation(p, name))
 		default:
-			errs = append(errs, p.planSettings(actual[name], s[name].settings), s[name].planLayout(p, e))
+			errs = append(errs, p.planSettings(actual[name], p.settingsOf(s[name])), s[name].planLayout(p, e))
 		}
 	}
 	p.noteMirrored("declared topics that stay as they are while mirror %s copies them: %d", copied)
@@ -156,7 +163,7 @@ func (t topic) creation(p *planner, name string) Step {
 	if t.replicationFactor > 0 {
 		s.Details = append(s.Details, fmt.Sprint("replicationFactor: ", t.replicationFactor))
 	}
-	configs, declared := map[string]string{}, p.translate(admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, t.settings)
+	configs, declared := map[string]string{}, p.translate(admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: name}, p.settingsOf(t))
 	for _, key := range sortedKeys(declared) {
 		configs[key] = declared[key].text
 		s.Details = append(s.Details, key+": "+admin.ForPeople(kmsg.ConfigResourceTypeTopic, key, configs[key]))
@@ -264,16 +271,21 @@ func (topics) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {
 			delete(existing, records.SchemasTopic)
 		}
 	}
+	brokers, err := c.kadm.ListBrokers(ctx)
+	if err != nil {
+		return nil, admin.Failed("list the brokers", err, "", "")
+	}
 	actual, err := c.describe(ctx, kmsg.ConfigResourceTypeTopic, sortedKeys(existing))
 	all := newMapping()
 	for _, name := range sortedKeys(existing) {
 		node := newMapping()
 		put(node, "partitions", plainNode(strconv.Itoa(len(existing[name].Partitions))))
-		if factor := existing[name].replicationFactor; factor > 0 {
+		// A low factor that only reflects a lack of brokers must not bind a larger cluster.
+		if factor := existing[name].replicationFactor; factor >= metadata.SafeReplicas || factor > 0 && factor < len(brokers) {
 			put(node, "replicationFactor", plainNode(strconv.Itoa(factor)))
 		}
 		putUnlessEmpty(node, "config", actual[name].export())
-		c.noteForeignTopic(actual[name])
+		putUnlessEmpty(node, inheritedKey, c.exportInherited(actual[name]))
 		put(all, name, node)
 	}
 	return all, err
