@@ -43,7 +43,7 @@ func (a *app) mirrorVerify() *cobra.Command {
 	var source sourceRegistry
 	return a.leaf(leaf{
 		use: "verify NAME [TOPIC…]", short: "Compare mirrored topics with the source: batches by checksum, and compacted ranges by each key's latest value.",
-		example: "ottla mirror verify old           # exit 10 if they differ\nottla mirror verify old orders -o wide\nottla mirror verify old --source-registry https://registry:8081",
+		example: "ottla mirror verify old           # exit 10 unless they are equal\nottla mirror verify old orders -o wide\nottla mirror verify old --source-registry https://registry:8081",
 		args:    cobra.MinimumNArgs(1), complete: a.completeMirrors, result: MirrorVerification{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&source.address, "source-registry", "", "also compare schema ids, versions and compatibility levels with the registry at this `URL`")
@@ -94,8 +94,10 @@ func (a *app) showVerification(records mirrors.Verification, compared *schemas.C
 		}
 	})
 	switch {
-	case err != nil || result.Verdict != mirrors.Differs:
+	case err != nil || result.Verdict == mirrors.Equal:
 		return err
+	case result.Verdict == mirrors.Inconclusive:
+		return &conditionError{"mirror " + result.Mirror + " may differ from its source; unless it is promoted, verify it again when it has caught up"}
 	case records.Verdict == mirrors.Differs:
 		return &conditionError{"mirror " + result.Mirror + " differs from its source; to copy a topic again, delete it here"}
 	}
