@@ -6,11 +6,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // The settings of a group about its dead letters.
@@ -67,11 +69,24 @@ func (c *Cluster) DeadLetterTopics(ctx context.Context, group string) (topics []
 	return append(topics, resp.BuiltInDeadLetters...), nil
 }
 
-// addBuiltInDeadLetters counts the letters in built-in dead-letter topics, and adds the topics that
-// may have some. All letters there are the group's, and a replay deletes those that it has passed.
-func (c *Cluster) addBuiltInDeadLetters(ctx context.Context, g *GroupDetail, topics []string) {
+// DeadLettersFrom returns the failed jobs of topics that built-in dead-letter topics hold.
+func (c *Cluster) DeadLettersFrom(ctx context.Context, sources []string) ([]DeadLetters, error) {
+	all, err := c.admin.ListTopicsWithInternal(ctx)
+	var topics []string
+	for name := range all {
+		id, ok := records.DeadLetterSource(name)
+		if ok && slices.ContainsFunc(sources, func(source string) bool { return all[source].ID == kadm.TopicID(id) }) {
+			topics = append(topics, name)
+		}
+	}
+	return c.builtInDeadLetters(ctx, topics), Failed("list topics", err, "", "")
+}
+
+// builtInDeadLetters counts the letters in built-in dead-letter topics, and returns the topics that
+// may have some. All letters of one are a single group's, and a replay deletes those that it has passed.
+func (c *Cluster) builtInDeadLetters(ctx context.Context, topics []string) (letters []DeadLetters) {
 	if len(topics) == 0 {
-		return
+		return nil
 	}
 	slices.Sort(topics)
 	topics = slices.Compact(topics)
@@ -84,9 +99,10 @@ func (c *Cluster) addBuiltInDeadLetters(ctx context.Context, g *GroupDetail, top
 			d.Count = max(end.Offset-start.Offset, 0)
 		}
 		if d.Count != 0 {
-			g.BuiltInDeadLetters = append(g.BuiltInDeadLetters, d)
+			letters = append(letters, d)
 		}
 	}
+	return letters
 }
 
 // addDeadLetters adds a leader's response about the topic that the group names.

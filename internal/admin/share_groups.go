@@ -94,7 +94,7 @@ func (c *Cluster) addQueues(ctx context.Context, g *GroupDetail) {
 			builtIn = append(builtIn, resp.BuiltInDeadLetters...)
 		}
 	}
-	c.addBuiltInDeadLetters(ctx, g, builtIn)
+	g.BuiltInDeadLetters = c.builtInDeadLetters(ctx, builtIn)
 }
 
 // setQueues takes over a leader's answer. A partition that it leaves out has nothing in flight.

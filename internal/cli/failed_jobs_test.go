@@ -74,6 +74,10 @@ func TestFailedJobsAreKeptByDefault(t *testing.T) {
 	team.expect("forged\n", "produce "+kept, cli.ExitForbidden)
 	root.expect("", "group replay audit --discard --yes --from "+kept, cli.ExitFailed, "another group")
 
+	for line, want := range map[string]string{"topic delete jobs": "also deletes", "topic trim jobs --all": "keeps"} {
+		root.expect("", line, cli.ExitUsage, want+" 2 dead letters in "+kept) // nobody confirms
+	}
+
 	team.expect("", "group replay workers -n 1 --yes", cli.ExitDone, "^replayed 1 dead letter ")
 	team.expect("", "consume jobs --queue workers -n 1 -o jsonl", cli.ExitDone, `"key":"shop".*"value":"pay","headers":.{"name":"currency","value":"JPY"}`)
 	root.awaitText("cluster health", "Group workers has 1 failed job", true)

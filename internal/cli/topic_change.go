@@ -86,7 +86,19 @@ func (a *app) topicDelete() *cobra.Command {
 					"until then, ottla tier restore brings them back, but not the records that were not yet uploaded",
 					strings.Join(tiered, ", "), humanize.ExactMillis(grace.Milliseconds()))
 			}
+			if err := a.noteDeadLetters(ctx, a.ask(client), names, "also deletes %s"); err != nil {
+				return err
+			}
 			return a.delete("topic", humanize.Plural(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
 		}),
 	})
+}
+
+// noteDeadLetters says what a change of topics means for their failed jobs, before it is confirmed.
+func (a *app) noteDeadLetters(ctx context.Context, c *admin.Cluster, topics []string, format string) error {
+	letters, err := c.DeadLettersFrom(ctx, topics)
+	for _, d := range letters {
+		a.note(format, d.String())
+	}
+	return err
 }
