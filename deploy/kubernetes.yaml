@@ -29,11 +29,12 @@ spec:
     - port: 9092
     from:
     - podSelector: {} # this namespace
-  # Probes, Prometheus, an autoscaler and an Ingress come from anywhere. Without authentication, the
-  # console shows other machines no records, and lets them change nothing.
+  # The console and the metrics. No policy applies to the kubelet's probes.
   - ports:
     - port: 9644
     - port: 9645
+    from:
+    - podSelector: {} # this namespace
 ---
 # Source: ottla/templates/brokers.yaml
 apiVersion: policy/v1

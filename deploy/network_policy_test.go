@@ -5,6 +5,7 @@ package deploy
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,6 +66,8 @@ func TestValuesOfNetworkPolicy(t *testing.T) {
 	const shop = "networkPolicy.clients[0].namespaceSelector.matchLabels.team=shop"
 	for values, want := range map[string]map[int]string{
 		"schemaRegistry.enabled=true":        {9092: "nodes namespace", 8081: "namespace"},
+		"podMonitor.enabled=true":            {9092: "nodes namespace"},
+		"autoscale.by=keda":                  {9092: "nodes namespace"},
 		"tls.secret=a":                       {9092: "nodes namespace"},
 		"networkPolicy=null":                 {9092: "nodes namespace"}, // helm upgrade --reuse-values
 		shop:                                 {9092: "nodes namespace map[team:shop]"},
@@ -74,7 +77,11 @@ func TestValuesOfNetworkPolicy(t *testing.T) {
 		`tls.secret=a,config.ssl\.client\.auth=required,external.type=NodePort`: {9092: "nodes all", 9094: "all"},
 		"external.type=NodePort,external.allowUnauthenticated=true":             {9092: "nodes namespace", 9094: "all"},
 	} {
-		want[9093], want[9644], want[9645] = "nodes", "all", "all"
+		console := strings.TrimPrefix(want[9092], "nodes ")
+		if regexp.MustCompile("auth.secret|podMonitor|autoscale").MatchString(values) {
+			console = "all"
+		}
+		want[9093], want[9644], want[9645] = "nodes", console, console
 		if diff := cmp.Diff(want, admitted(t, render(t, values))); diff != "" {
 			t.Errorf("%s: %s", values, diff)
 		}

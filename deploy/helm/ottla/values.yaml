@@ -46,7 +46,8 @@ auth:
   superUsers: [] # besides admin, such as User:alice
 
 # A NetworkPolicy. Only the nodes reach the controllers. Without auth.secret, only this namespace reaches
-# the brokers and the schema registry. Ports of your own, such as a sidecar's, need a policy of your own.
+# the brokers, the schema registry and the console; podMonitor and autoscale open the console's ports to all.
+# Ports of your own, such as a sidecar's, need a policy of your own.
 networkPolicy:
   enabled: true
   # The clients besides this namespace, also with auth.secret, such as

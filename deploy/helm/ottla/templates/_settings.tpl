@@ -17,6 +17,7 @@ ottla.console.listener={{ $values.listen }}:9644
 ottla.console.tls.listener={{ $values.listen }}:9645
 {{- end }}
 log.dirs=/data/log
+{{- /* Below level 4 of ottla.version, both would be 1. */}}
 default.replication.factor=3
 min.insync.replicas=2
 {{- if or ($values.tls).secret ($values.external).type }}

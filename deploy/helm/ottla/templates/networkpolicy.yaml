@@ -1,4 +1,5 @@
 {{- $policy := .Values.networkPolicy | default dict }}
+{{- $authenticates := include "ottla.authenticates" (dict "root" . "listener" "internal") }}
 {{- if ne (toString $policy.enabled) "false" }}
 # Who may connect to the nodes. Policies add up, so one of your own can open further ports.
 apiVersion: networking.k8s.io/v1
@@ -27,18 +28,25 @@ spec:
     {{- if (.Values.schemaRegistry).enabled }}
     - port: 8081
     {{- end }}
-    {{- if or $policy.clients (not (include "ottla.authenticates" (dict "root" . "listener" "internal"))) }}
+    {{- if or $policy.clients (not $authenticates) }}
     from:
     - podSelector: {} # this namespace
     {{- with $policy.clients }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     {{- end }}
-  # Probes, Prometheus, an autoscaler and an Ingress come from anywhere. Without authentication, the
-  # console shows other machines no records, and lets them change nothing.
+  # The console and the metrics. No policy applies to the kubelet's probes.
   - ports:
     - port: 9644
     - port: 9645
+    {{- /* The chart cannot know where Prometheus or an autoscaler runs. */}}
+    {{- if not (or $authenticates (.Values.podMonitor).enabled .Values.autoscale.by) }}
+    from:
+    - podSelector: {} # this namespace
+    {{- with $policy.clients }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+    {{- end }}
   {{- if (.Values.external).type }}
   # Clients outside.
   - ports:
