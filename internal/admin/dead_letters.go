@@ -83,7 +83,8 @@ func (c *Cluster) DeadLettersFrom(ctx context.Context, sources []string) ([]Dead
 }
 
 // builtInDeadLetters counts the letters in built-in dead-letter topics, and returns the topics that
-// may have some. All letters of one are a single group's, and a replay deletes those that it has passed.
+// may have some. All letters of one are a single group's, and a replay deletes those that it has
+// passed.
 func (c *Cluster) builtInDeadLetters(ctx context.Context, topics []string) (letters []DeadLetters) {
 	if len(topics) == 0 {
 		return nil

@@ -17,7 +17,7 @@ var mayImport = map[string]string{
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
 	"admin/debugbundle": "admin admin/mirrors config",
-	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign policy protocol protocol/records schema schema/registry/state admin/tables",
+	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign metadata policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
 	"admin/rawlog":      "admin record",
