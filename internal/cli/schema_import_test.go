@@ -89,7 +89,7 @@ func TestImportAndVerifyByAPI(t *testing.T) {
 	from, to := startRegistry(t), startRegistry(t)
 	from.fill()
 	from.expect("", "topic create orders", cli.ExitDone)
-	to.expect("", "mirror create old --topics orders --source "+from.broker.Addr(), cli.ExitDone)
+	to.expect("", "mirror create old --topics orders --follow settings,offsets --source "+from.broker.Addr(), cli.ExitDone)
 	target, err := url.Parse(from.broker.SchemaRegistryURL())
 	if err != nil {
 		t.Fatal(err)
