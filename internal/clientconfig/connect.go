@@ -23,7 +23,8 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 // The properties come from a client of that broker, usually from [Config.Portable]. That client
 // also chooses the address to which credentials are sent. So the properties must not reach the
 // broker's files, environment or JVM options. MSK's IAM signs with the broker's AWS credentials,
-// but does not send their secret key.
+// but does not send their secret key. It always uses AWS_MSK_IAM, which signs the host name: the
+// receiver of an OAUTHBEARER token could use that at every MSK cluster in the region.
 func Connect(bootstrapServers string, properties map[string]string, dial DialFunc) (seeds []string, opts []kgo.Opt, err error) {
 	if seeds, err = parseAddresses(bootstrapServers); err != nil {
 		return nil, nil, err

@@ -284,3 +284,20 @@ func TestIAMForACommand(t *testing.T) {
 		})
 	}
 }
+
+// TestIAMOfAMirrorIsBoundToItsHost: what a broker sends to one address does not authenticate at
+// another, in either form of the properties.
+func TestIAMOfAMirrorIsBoundToItsHost(t *testing.T) {
+	for name, lines := range iamVariants {
+		t.Run(name, func(t *testing.T) {
+			isolateAWS(t)
+			t.Setenv("AWS_REGION", "eu-west-1")
+			msk, other := startMSK(t, mskHost), mockMSK{host: "other.example", address: ":9098"}
+			_, opts, err := Connect(other.host, portable(t, Sources{File: file(t, lines...)}), dialTo(msk.address))
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantError(t, other.ping(t, opts), "access denied")
+		})
+	}
+}

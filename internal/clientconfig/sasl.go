@@ -94,6 +94,9 @@ func (c *Config) mechanism() (kafka.Mechanism, error) {
 	token := scram.Auth{User: user, Pass: password, IsToken: strings.EqualFold(options["tokenauth"], "true")} // KIP-48
 	switch {
 	case name == mskMechanism, name == sasl.OAUTHBEARER && c.values["sasl.login.callback.handler.class"] == mskTokenHandler:
+		if c.dial != nil { // a broker's; see Connect
+			name = mskMechanism
+		}
 		return mskMechanismFor(name, options)
 	case name == sasl.OAUTHBEARER:
 		return c.oauthMechanism(options)
