@@ -3,6 +3,7 @@ package protobuf
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -15,7 +16,7 @@ const maxReasons = 100
 
 // Reads implements [schema.Schema], by the rules of Confluent's registry. Fields match by number,
 // and messages by their name within the package. Unlike Confluent's registry it compares groups,
-// and the scales of decimals.
+// the scales of decimals, and the ranges of integers.
 //
 // The rules allow three changes after which a parser can reject old data:
 //   - bytes, or a string of proto2, becomes a string that must be valid UTF-8;
@@ -157,6 +158,8 @@ func (c *comparer) field(shown, r, w protoreflect.FieldDescriptor) {
 	case r.Message() == nil:
 		if encoding(r.Kind()) != encoding(w.Kind()) {
 			changed("FIELD_SCALAR_KIND_CHANGED", typeName(r), typeName(w))
+		} else if narrows(r.Kind(), w.Kind()) {
+			changed("FIELD_RANGE_NARROWED", typeName(r), typeName(w))
 		} else if read, written := label(r), label(w); read != written && read != "" && written != "" && encoding(r.Kind()) != protoreflect.BytesKind {
 			changed("FIELD_NUMERIC_LABEL_CHANGED", read, written)
 		}
@@ -203,6 +206,31 @@ func encoding(kind protoreflect.Kind) protoreflect.Kind {
 		return protoreflect.BytesKind
 	}
 	return kind
+}
+
+// narrows reports whether w has integers that r lacks. A parser reads them as other numbers,
+// without an error.
+func narrows(r, w protoreflect.Kind) bool {
+	readMin, readMax := rangeOf(r)
+	writtenMin, writtenMax := rangeOf(w)
+	return writtenMin < readMin || writtenMax > readMax
+}
+
+// rangeOf returns the least and the greatest value of an integer kind, and zeros for other kinds.
+func rangeOf(kind protoreflect.Kind) (least int64, greatest uint64) {
+	switch kind {
+	case protoreflect.BoolKind:
+		return 0, 1
+	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind, protoreflect.EnumKind:
+		return math.MinInt32, math.MaxInt32
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
+		return 0, math.MaxUint32
+	case protoreflect.Int64Kind, protoreflect.Sint64Kind, protoreflect.Sfixed64Kind:
+		return math.MinInt64, math.MaxInt64
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return 0, math.MaxUint64
+	}
+	return 0, 0
 }
 
 // label returns "optional", "required" or "repeated", or "" for a field that has no label.

@@ -22,8 +22,8 @@ func TestReads(t *testing.T) {
 	proto2 := func(body string) string { return "message M { " + body + " }" }
 	for _, c := range []struct{ name, writer, reader, want string }{
 		{"field added, removed and renamed", proto3("int32 a = 1; N b = 2; optional bool d = 4;"), proto3("int32 x = 1; M c = 3;"), ""},
-		{"within a group of types", proto3("int32 a = 1; sint32 b = 2; string c = 3; fixed32 d = 4; fixed64 e = 5; bool f = 6;"),
-			proto3("E a = 1; sint64 b = 2; bytes c = 3; sfixed32 d = 4; sfixed64 e = 5; uint64 f = 6;"), ""},
+		{"within a group of types", proto3("int32 a = 1; sint32 b = 2; string c = 3; uint32 d = 4; int32 e = 5; bool f = 6;"),
+			proto3("E a = 1; sint64 b = 2; bytes c = 3; int64 d = 4; int64 e = 5; uint64 f = 6;"), ""},
 		{"messages added and moved", "message A {} message B {} enum E { Z = 0; }", "message C {} message B {} message A {}", ""},
 		{"map removed", proto3("map<string, N> a = 1;"), proto3(""), ""},
 		{"map renamed", proto3("map<string, N> a = 1;"), proto3("map<string, N> b = 1;"), ""},
@@ -38,6 +38,8 @@ func TestReads(t *testing.T) {
 		{"package", "package a; message M { optional M m = 1; }", "package b; message M { optional M m = 1; }", "PACKAGE_CHANGED"},
 		{"nested message removed", proto3("message I {}"), proto3(""), "MESSAGE_REMOVED"},
 		{"scalar", proto3("int32 a = 1; float b = 2;"), proto3("sint32 a = 1; double b = 2;"), "FIELD_SCALAR_KIND_CHANGED FIELD_SCALAR_KIND_CHANGED"},
+		{"fewer bits", proto3("int64 a = 1; int32 b = 2;"), proto3("int32 a = 1; bool b = 2;"), "FIELD_RANGE_NARROWED FIELD_RANGE_NARROWED"},
+		{"another sign", proto3("int32 a = 1; fixed64 b = 2;"), proto3("uint64 a = 1; sfixed64 b = 2;"), "FIELD_RANGE_NARROWED FIELD_RANGE_NARROWED"},
 		{"scalar to message", proto3("bytes a = 1;"), proto3("N a = 1;"), "FIELD_KIND_CHANGED"},
 		{"map to list", proto3("map<string, N> a = 1;"), proto3("repeated N a = 1;"), "FIELD_KIND_CHANGED"},
 		{"map types", proto3("map<string, N> a = 1;"), proto3("map<int32, M> a = 1;"), "FIELD_SCALAR_KIND_CHANGED FIELD_NAMED_TYPE_CHANGED"},
