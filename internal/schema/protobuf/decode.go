@@ -33,9 +33,10 @@ func (s *Schema) Decode(payload []byte) (text []byte, name string, err error) {
 // It reads the bytes itself, since a dynamic message takes many times their memory.
 type decoder struct {
 	*jsonout.Printer
-	files  *protoregistry.Files // have the types of google.protobuf.Any
-	tables func() messageTables // have the extensions
-	fields int                  // so far; see maxFields
+	files   *protoregistry.Files // have the types of google.protobuf.Any
+	tables  func() messageTables // have the extensions
+	fields  int                  // so far; see maxFields
+	omitted bool                 // split has left out a field that the schema lacks, or has in another form
 }
 
 // maxFields is how many fields the messages in a value may have, set or not, and each item of a
@@ -117,11 +118,13 @@ func (r *decoder) split(message protoreflect.MessageDescriptor, data []byte) fie
 		data = rest
 		field := r.fieldOf(message, number)
 		if field == nil {
+			r.omitted = true
 			continue
 		}
 		single := wireType(field.Kind())
 		v.packed = field.IsList() && wire == protowire.BytesType && single != wire
 		if wire != single && !v.packed {
+			r.omitted = true
 			continue
 		}
 		if oneof := oneofOf(field); oneof != nil && chosen[oneof] != number {

@@ -82,6 +82,7 @@ func (r *typedReader) merge(p *messagePlan, data []byte, v *typed.Value) *schema
 		data = data[size:]
 		f := p.field(number)
 		if f == nil {
+			r.quota.Omitted = true
 			continue
 		}
 		if f.oneof > 0 {
@@ -234,5 +235,6 @@ func (r *typedReader) json(p *messagePlan, v *typed.Value) *schema.MismatchError
 		return mismatch("%v", d.Err())
 	}
 	r.printed, v.Bytes = d.fields, r.quota.Copy(d.Text())
+	r.quota.Omitted = r.quota.Omitted || d.omitted
 	return nil
 }

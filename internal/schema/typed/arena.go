@@ -9,6 +9,9 @@ const valueBytes = 64
 type Arena struct {
 	values slab[Value]
 	bytes  slab[byte]
+	// Omitted is set by a decoder that leaves out a field which the schema does not declare. The
+	// caller that wants to know clears it first.
+	Omitted bool
 }
 
 // Values returns n null values.

@@ -110,6 +110,7 @@ func (b *Builder) Schema() (_ typed.Type, lastID int) { return b.table, b.lastID
 // error wraps [ErrUnavailable], unless another program has altered the table so
 // that not even such a row fits.
 func (b *Builder) Row(ctx context.Context, r *Record, a *typed.Arena) (row typed.Value, evolved bool, err error) {
+	a.Omitted = false
 	datum, err := b.decoder.Value(ctx, r, a)
 	switch {
 	case errors.Is(err, ErrUnavailable):
@@ -158,7 +159,7 @@ func (b *Builder) build(r *Record, d Datum, reason error, a *typed.Arena) (typed
 	default:
 		items[len(recordFields)] = d.Value
 	}
-	if p.times.Clamp(items) {
+	if p.times.Clamp(items) || a.Omitted {
 		items[rawField] = nullable(r.Value) // It has the original values.
 	}
 	return p.projection.Apply(typed.ItemsValue(items), a)

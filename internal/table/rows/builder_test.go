@@ -156,6 +156,25 @@ func TestRegistryIsWaitedFor(t *testing.T) {
 	}
 }
 
+// TestUndeclaredFieldsStayInRaw also covers a recursive message, which becomes JSON.
+func TestUndeclaredFieldsStayInRaw(t *testing.T) {
+	b := newBuilder(newRegistry(t, schema.Source{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { int64 n = 1; M m = 2; }`}), "")
+	var a typed.Arena
+	for _, step := range []struct {
+		data string
+		kept bool
+	}{{"\x08\x01\x18\x07", true}, {"\x08\x01", false}, {"\x08\x01\x12\x02\x18\x07", true}, {"\x08\x01\x12\x02\x08\x07", false}} {
+		r := Record{Value: framed(1, "\x00"+step.data)}
+		row, _, err := b.Row(t.Context(), &r, &a)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kept := string(row.Items[rawField].Bytes) == string(r.Value); kept != step.kept || row.Items[errorField].Valid || row.Items[len(recordFields)].Int != 1 {
+			t.Errorf("%q: _raw has the value: %t; the row is %+v", step.data, kept, row)
+		}
+	}
+}
+
 func TestCacheIsBounded(t *testing.T) {
 	b := newBuilder(newRegistry(t), "")
 	for id := range int32(1000) {
