@@ -1,6 +1,9 @@
 package node_test
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"maps"
 	"os"
 	"strings"
@@ -47,6 +50,48 @@ func TestCertificateEnds(t *testing.T) {
 		}
 		if shown := n.Certificates().All(); len(shown) != 2 {
 			t.Errorf("the console gets %d certificates of two listeners", len(shown))
+		}
+		if err := n.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// TestRetiredCA: a node closes the connections of a CA that has left its trust store.
+func TestRetiredCA(t *testing.T) {
+	a, retired := authority.New(t), authority.New(t)
+	settings := a.Settings(authority.Subject{Name: "node", Hosts: []string{"node"}})
+	maps.Copy(settings, map[string]string{
+		"listeners": "SSL://node:9092,CONTROLLER://node:9093", "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "inter.broker.listener.name": "SSL",
+		"ssl.client.auth": "required",
+	})
+	trust := func(text string) {
+		if err := os.WriteFile(settings["ssl.truststore.location"], []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trust(a.PEM + retired.PEM)
+	text, roots := []byte(retired.Sign(authority.Subject{Name: "app"})), x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(a.PEM))
+	own, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		n, connect := testnode.StartInBubble(t, vfs.NewMem(), settings)
+		conn := tls.Client(connect().Conn, &tls.Config{RootCAs: roots, ServerName: "node", Certificates: []tls.Certificate{own}})
+		staysOpen := func() bool {
+			if err := conn.SetReadDeadline(time.Now().Add(11 * time.Second)); err != nil {
+				return false
+			}
+			_, err := conn.Read(make([]byte, 1))
+			return errors.Is(err, os.ErrDeadlineExceeded)
+		}
+		if !staysOpen() {
+			t.Error("a trusted client is disconnected")
+		}
+		if trust(a.PEM); staysOpen() {
+			t.Error("a client of the retired CA stays connected")
 		}
 		if err := n.Close(); err != nil {
 			t.Error(err)

@@ -41,7 +41,9 @@ func (n *Node) loadCertificates(context.Context) error {
 	if err := n.certs.Load(); err != nil {
 		return err
 	}
-	n.tasks.start("watch the certificates", n.certs.Watch)
+	n.tasks.start("watch the certificates", func(ctx context.Context) error {
+		return n.certs.Watch(ctx, n.listeners.Server.DisconnectUntrusted)
+	})
 	return nil
 }
 

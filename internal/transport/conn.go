@@ -67,6 +67,8 @@ type Conn struct {
 	claimsNode  atomic.Bool             // the peer has sent a request as a node; see servesCluster
 	altersUsers atomic.Bool             // the last request may delete the session's own user; see DisconnectRevoked
 
+	certificate atomic.Pointer[clientCertificate] // nil unless the client has shown one
+
 	reservations atomic.Int32 // of its unanswered requests; see Request.Reserve
 
 	mu struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"maps"
@@ -89,6 +90,9 @@ type Listener struct {
 	// User returns the name of the user that a client is by its TLS certificate, or an empty one.
 	// An error closes the connection. Nil: certificates say nothing of users here.
 	User func(tls.ConnectionState) (string, error)
+	// Untrusted returns an error if a chain that a client has shown at a time is no longer trusted.
+	// It may be nil, and is called by many goroutines. See [Server.DisconnectUntrusted].
+	Untrusted func(chain []*x509.Certificate, shown time.Time) error
 }
 
 // A Server accepts connections and serves requests on them. It may be used by

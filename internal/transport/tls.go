@@ -2,6 +2,7 @@ package transport
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -27,7 +28,42 @@ func (c *Conn) shakeHands() error {
 	if err := secure.Handshake(); err != nil {
 		return refuseHandshake(err, limit)
 	}
-	return c.peer.identify(c.listener.Listener, secure.ConnectionState())
+	client := secure.ConnectionState()
+	if len(client.PeerCertificates) > 0 && c.listener.Untrusted != nil {
+		// The chain is stored before it is checked. So either this check sees a trust store that
+		// has come during the handshake, or DisconnectUntrusted sees the chain.
+		c.certificate.Store(&clientCertificate{client.PeerCertificates, time.Now()})
+	}
+	if err := c.untrusted(); err != nil {
+		return err
+	}
+	return c.peer.identify(c.listener.Listener, client)
+}
+
+// A clientCertificate is the chain that a client has shown in its handshake. It is immutable.
+type clientCertificate struct {
+	chain []*x509.Certificate
+	shown time.Time
+}
+
+// DisconnectUntrusted closes the connections whose certificates [Listener].Untrusted reports. Call
+// it after each change of a trust store.
+func (s *Server) DisconnectUntrusted() {
+	for _, c := range s.connections() {
+		if why := c.untrusted(); why != nil {
+			c.fail(why)
+		}
+	}
+}
+
+// untrusted returns the reason to close a connection whose certificate is not trusted, or nil.
+func (c *Conn) untrusted() error {
+	if cert := c.certificate.Load(); cert != nil {
+		if err := c.listener.Untrusted(cert.chain, cert.shown); err != nil {
+			return refuse(reasonRevoked, "the certificate of the client is no longer trusted: %w", err)
+		}
+	}
+	return nil
 }
 
 // refuseHandshake says why a handshake failed, for who runs the broker or the client.

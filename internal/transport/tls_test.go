@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"ottla/internal/auth"
+	"ottla/internal/auth/certs"
 	"ottla/internal/protocol"
 	"ottla/test/authority"
 )
@@ -109,6 +111,60 @@ func TestTLSUser(t *testing.T) {
 		synctest.Wait()
 		if f.metric("ottla_connections_closed_total", "SSL", "tls_user") != 1 {
 			t.Error("a client without a name is let in")
+		}
+		f.Close()
+	})
+}
+
+// TestUntrustedCertificates: a connection ends when its CA leaves the trust store, and not because
+// its certificate has expired.
+func TestUntrustedCertificates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &secureFixture{start(t, answerAll, nil), authority.New(t), x509.NewCertPool()}
+		f.trusted.AppendCertsFromPEM([]byte(f.authority.PEM))
+		retired := &secureFixture{fixture: f.fixture, authority: authority.New(t)}
+		settings := f.authority.Settings(authority.Subject{Name: "broker", Hosts: []string{"b"}})
+		settings["ssl.client.auth"] = "required"
+		both := maps.Clone(settings)
+		both["ssl.truststore.location"], both["ssl.truststore.certificates"] = "", f.authority.PEM+retired.authority.PEM
+		keeper, err := certs.Keep(both, true, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := f.net.Listen("b:9094")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			if err := f.Serve(keeper.Listen(l), Listener{Name: "SSL", Kind: protocol.OnBroker, Untrusted: keeper.Untrusted}); !errors.Is(err, ErrClosed) {
+				t.Errorf("Serve: %v", err)
+			}
+		}()
+		served := func(conn net.Conn) bool {
+			_, err := conn.Write(metadataRequest(1))
+			if err == nil {
+				_, err = conn.Read(make([]byte, 1024))
+			}
+			return err == nil
+		}
+		expiring := f.dialTLS(f.certificates(authority.Subject{Name: "kept", Expires: time.Now().Add(2 * time.Second)}))
+		old := retired.certificates(authority.Subject{Name: "old"})
+		open, shaking := f.dialTLS(old), f.dialTLS(old)
+		if !served(expiring) || !served(open) {
+			t.Fatal("a trusted client is not served")
+		}
+		time.Sleep(3 * time.Second)
+		keeper.Want(settings)
+		if _, err := keeper.Look(); err != nil {
+			t.Fatal(err)
+		}
+		f.DisconnectUntrusted()
+		if kept, open, shaking := served(expiring), served(open), served(shaking); !kept || open || shaking {
+			t.Errorf("served with an expired certificate: %t; with the retired CA: %t, and with a late handshake: %t", kept, open, shaking)
+		}
+		synctest.Wait()
+		if closed := f.metric("ottla_connections_closed_total", "SSL", reasonRevoked); closed != 2 {
+			t.Errorf("%v connections were closed as revoked, want 2", closed)
 		}
 		f.Close()
 	})

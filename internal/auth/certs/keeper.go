@@ -11,10 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
-// A Keeper has the store of one listener, and replaces it when its files or settings change. Open
-// connections stay. If the new store cannot be used, the old one stays in force.
+// A Keeper has the store of one listener, and replaces it when its files or settings change. If the
+// new store cannot be used, the old one stays in force.
 //
 // One goroutine calls [Keeper.Look]; all other methods may be called by many.
 type Keeper struct {
@@ -51,6 +52,17 @@ func (k *Keeper) Failure() error {
 		return f.error
 	}
 	return nil
+}
+
+// Untrusted returns an error if the store in force does not trust a chain that a client has shown
+// at a time. That it has expired since is no error: a client that never reloads its certificate
+// keeps its connections, as in Kafka.
+func (k *Keeper) Untrusted(chain []*x509.Certificate, shown time.Time) error {
+	trusted := k.Store().trusted
+	if trusted.verifyAt(chain, x509.ExtKeyUsageClientAuth, shown) == nil {
+		return nil
+	}
+	return trusted.verify(chain, x509.ExtKeyUsageClientAuth) // the CA may have been renewed since
 }
 
 // Want changes the settings. They are in force after the next Look.

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"slices"
+	"time"
 )
 
 // A trustStore has the certificates that one end trusts. The zero value trusts the system's.
@@ -36,11 +37,15 @@ const maxStandInChain = 10
 // Signatures with SHA-1 are accepted below the authorities of a configured trust store, and never
 // below the system's. Source: "SHA1 jdkCA" in Java's jdk.certpath.disabledAlgorithms.
 func (t trustStore) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+	return t.verifyAt(chain, usage, time.Now())
+}
+
+func (t trustStore) verifyAt(chain []*x509.Certificate, usage x509.ExtKeyUsage, at time.Time) error {
 	roots := t.pool
 	if roots != nil && len(chain) <= maxStandInChain && slices.ContainsFunc(chain, needsStandIn) {
 		chain, roots = withStandIns(chain, t.certificates)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: at})
 	return err
 }
 

@@ -198,7 +198,7 @@ func (s *Listeners) Serve(kind protocol.Listener, start func(what string, task f
 		as.IsNode = s.o.Authorizer.IsNode
 		accept := l.net
 		if keeper := s.o.Certificates.Keeper(l.Name); keeper != nil {
-			accept = keeper.Listen(accept)
+			accept, as.Untrusted = keeper.Listen(accept), keeper.Untrusted
 			if l.SecurityProtocol == "SSL" { // else SASL says who a client is
 				as.User = func(client tls.ConnectionState) (string, error) { return keeper.Store().User(client) }
 			}

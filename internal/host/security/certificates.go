@@ -72,8 +72,8 @@ func (s *Certificates) All() (all []tls.Certificate) {
 }
 
 // Watch replaces certificates whose files or settings have changed, and says when one
-// will soon be out of date, until ctx ends.
-func (s *Certificates) Watch(ctx context.Context) error {
+// will soon be out of date, until ctx ends. It calls changed when a store has been replaced.
+func (s *Certificates) Watch(ctx context.Context, changed func()) error {
 	if len(s.keepers) == 0 {
 		return nil
 	}
@@ -83,7 +83,11 @@ func (s *Certificates) Watch(ctx context.Context) error {
 	for {
 		for _, name := range slices.Sorted(maps.Keys(s.keepers)) {
 			keeper := s.keepers[name]
+			was := keeper.Store()
 			replaced, err := keeper.Look()
+			if keeper.Store() != was { // also if only the trust store is in force
+				changed()
+			}
 			expires := keeper.Store().Expires()
 			switch {
 			case err != nil && err.Error() != failed[name]:
