@@ -17,8 +17,10 @@ func (b bitnami) addSASL(protocols map[string]string) error {
 	}
 	listeners := slices.DeleteFunc(slices.Sorted(maps.Keys(protocols)), func(name string) bool { return !strings.HasPrefix(protocols[name], "SASL_") })
 	if len(listeners) == 0 {
-		if len(clients) > 0 {
-			b.warn(variable, "has no effect, and clients need no password: no listener uses SASL; see listener.security.protocol.map", fromEnv+variable)
+		// A dedicated controller has no clients, and may share the brokers' variables.
+		if len(clients) > 0 && b.text("process.roles") != "controller" && !slices.Contains(splitList(b.text(acceptedRisks)), riskIgnoredPasswords) {
+			return fmt.Errorf("%s: no listener uses SASL, so clients would need no password; "+
+				"give one SASL_SSL in listener.security.protocol.map, or add %s to %s", variable, riskIgnoredPasswords, acceptedRisks)
 		}
 		return nil
 	}

@@ -100,7 +100,7 @@ func TestBitnamiVariables(t *testing.T) {
 		{env: "KAFKA_CFG_NUM_PARTITIONS=3 KAFKA_NUM_PARTITIONS=4", key: "num.partitions", want: "3", warning: "is set twice"},
 		{env: "KAFKA_CLUSTER_ID=abcdefghijklmnopqrstuw", key: "ottla.cluster.id", want: "abcdefghijklmnopqrstuw"},
 		{env: "KAFKA_INITIAL_CONTROLLERS=1@a:9093:x,2@[::1]:9093:y", key: "controller.quorum.bootstrap.servers", want: "a:9093,[::1]:9093"},
-		{env: "KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=b", key: initialUsersKey, warning: "clients need no password"},
+		{env: "KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=b KAFKA_CFG_OTTLA_SECURITY_ACCEPTED_RISKS=ignored-passwords", key: initialUsersKey},
 	} {
 		c, err := Parse(Sources{Env: strings.Fields(test.env), root: root})
 		if err != nil {

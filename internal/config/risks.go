@@ -20,6 +20,7 @@ const (
 	riskIgnoredClientAuth = "ignored-client-auth"
 	riskNoACLs            = "no-acls"
 	riskAnyConsoleAccount = "any-console-account"
+	riskIgnoredPasswords  = "ignored-passwords"
 )
 
 const clientAuthKey = "ssl.client.auth"

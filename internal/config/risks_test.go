@@ -66,6 +66,13 @@ func TestBitnamiDefaultIsNoRequest(t *testing.T) {
 	}
 }
 
+func TestBitnamiUsersNeedSASL(t *testing.T) {
+	for protocol, want := range map[string]string{"PLAINTEXT": "add " + riskIgnoredPasswords, "SASL_PLAINTEXT": ""} {
+		_, err := Parse(Sources{Env: []string{"KAFKA_CLIENT_USERS=a", "KAFKA_CLIENT_PASSWORDS=b"}, Set: withClients(protocol), root: t.TempDir()})
+		wantError(t, protocol, err, want)
+	}
+}
+
 func TestDynamicRisks(t *testing.T) {
 	unsigned := map[string]string{"listener.name.clients.sasl.enabled.mechanisms": "OAUTHBEARER"}
 	c := set(t, withClients("SASL_SSL", "listener.name.clients.ssl.client.auth=required", "ssl.truststore.location=/ca.pem")...)

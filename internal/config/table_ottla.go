@@ -177,7 +177,7 @@ var ottlaKeys = []Key{
 		Doc: "ACL operation on a subject's topic that a new schema version needs. With Alter, producers can use only registered schemas. " +
 			"Set the same on every broker."},
 	{Name: acceptedRisks, Type: List, Default: to(""), State: Honoured,
-		Rule: distinct(riskUnsignedTokens, riskSystemCAs, riskIgnoredClientAuth, riskNoACLs, riskAnyConsoleAccount),
+		Rule: distinct(riskUnsignedTokens, riskSystemCAs, riskIgnoredClientAuth, riskNoACLs, riskAnyConsoleAccount, riskIgnoredPasswords),
 		Doc: "Risks with which the node may start. Without its entry here, a security setting that would not protect refuses the start, " +
 			"such as OAUTHBEARER without signing keys, or super.users without an authorizer."},
 	{Name: "ottla.shutdown.linger.ms", Type: Int, Default: to("0"), Rule: atLeast(0), State: Honoured,
