@@ -19,7 +19,7 @@ type reply[R kmsg.Response] struct {
 	sent, received time.Time
 }
 
-var errLacksAPI = errors.New("it runs Apache Kafka or an earlier release of ottla")
+var errLacksAPI = errors.New("it runs Apache Kafka")
 
 // askBrokers sends an empty request of ottla's own to all brokers in service, and returns their
 // replies by id. code returns the error code of a response. It fails if the brokers cannot be

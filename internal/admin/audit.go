@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoAuditTrail says that the cluster keeps no audit trail.
-var ErrNoAuditTrail = errors.New("the cluster keeps no audit trail: its active controller or all its brokers run Apache Kafka or an earlier release of ottla")
+var ErrNoAuditTrail = errors.New("the cluster keeps no audit trail: its active controller or all its brokers run Apache Kafka")
 
 // An AuditPage has entries of the audit trail.
 type AuditPage struct {

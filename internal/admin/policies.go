@@ -54,10 +54,10 @@ func AlterPolicies(ctx context.Context, c *Cluster, set, remove policy.Rules, dr
 func checkPoliciesEnforced(ctx context.Context, c *Cluster) error {
 	features, err := Features(ctx, c)
 	enforces := func(f Feature) bool {
-		return f.Name == protocol.FeatureOttla && f.Finalized >= int16(protocol.OttlaVersion2)
+		return f.Name == protocol.FeatureOttla && f.Finalized > 0
 	}
 	if err != nil || slices.ContainsFunc(features, enforces) {
 		return err
 	}
-	return fmt.Errorf("topic policies need level %d of %s (upgrade all nodes to this release, and run: ottla cluster upgrade)", protocol.OttlaVersion2, protocol.FeatureOttla)
+	return fmt.Errorf("topic policies need a level of %s above 0 (once all nodes run ottla: ottla cluster upgrade)", protocol.FeatureOttla)
 }

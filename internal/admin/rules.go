@@ -20,7 +20,7 @@ type Rules struct {
 
 // ErrNoRules says that no broker has the API of [Cluster.Rules]. With DescribeConfigs on the
 // cluster, [Policies] and [Cluster.Quotas] work nevertheless.
-var ErrNoRules = errors.New("the brokers run Apache Kafka or an earlier release of ottla")
+var ErrNoRules = errors.New("the brokers run Apache Kafka")
 
 // Rules asks the first broker that can tell. It needs no permission.
 func (c *Cluster) Rules(ctx context.Context, req protocol.DescribeRulesRequest) (Rules, error) {

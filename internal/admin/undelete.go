@@ -214,7 +214,7 @@ func (c *Cluster) undeleteAt(ctx context.Context, leader int32, req *protocol.Un
 	answer, err := broker.Request(ctx, req)
 	if err != nil && !isSilent(err) && LacksAPI(ctx, c.client, broker, protocol.UndeleteRecordsKey) {
 		return failedUndeletes(req.Partitions, kerr.UnsupportedVersion,
-			fmt.Sprintf("the leader, broker %d, runs Apache Kafka or an earlier release of ottla, and cannot undelete", leader))
+			fmt.Sprintf("the leader, broker %d, runs Apache Kafka, and cannot undelete", leader))
 	}
 	if err != nil {
 		return failedUndeletes(req.Partitions, err, "")

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"runtime/metrics"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,9 +22,7 @@ func (b *Broker) describeNode(ctx context.Context, req *protocol.DescribeNodeReq
 	resp := &protocol.DescribeNodeResponse{Release: b.view.Release, UptimeMs: time.Since(b.view.Began).Milliseconds(), Incarnation: b.view.Incarnation}
 	resp.MemoryBytes, resp.MemoryLimitBytes = heldMemory(), b.view.MemoryLimit()
 	for c := range b.view.Image().Controllers() {
-		// A controller of 0.9.0 lacks the feature. It registers only when it becomes active, so its
-		// registration may be that of an earlier process.
-		if slices.ContainsFunc(c.Features, func(f metadata.FeatureRange) bool { return f.Name == protocol.FeatureOttla }) {
+		if metadata.RunsOttla(c.Features) {
 			resp.Controllers = append(resp.Controllers, protocol.DescribeNodeResponseController{NodeID: c.ID, Incarnation: c.Incarnation})
 		}
 	}

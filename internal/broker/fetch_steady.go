@@ -52,7 +52,7 @@ func (w *steadyWork) reset() {
 // beginRound reports whether feeds may serve the partitions that are about to be read. If so, the
 // round has to be ended.
 func (f *fetching) beginRound(now time.Time) bool {
-	return f.takesSteady && f.session.kept && f.incremental() && f.img.Supports(protocol.OttlaVersion3) &&
+	return f.takesSteady && f.session.kept && f.incremental() && f.img.AllOttla() &&
 		f.steady.round.Begin(f.broker.Replicas, f.replica, f.req.ReplicaState.Epoch, now)
 }
 

@@ -48,7 +48,8 @@ func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response
 // lacksAuditTrail reports whether the active controller is known to keep no audit trail.
 func (f *Forwarder) lacksAuditTrail() bool {
 	id, _ := f.Controllers.Quorum.Leader()
-	return f.FollowsApache() || id >= 0 && id != f.View.NodeID && !f.View.Image().Controller(id).HasAuditTrail()
+	c := f.View.Image().Controller(id)
+	return f.FollowsApache() || id >= 0 && id != f.View.NodeID && (c == nil || !metadata.RunsOttla(c.Features))
 }
 
 // applyTimeout bounds the wait of readYourWrites. The change is committed either way.

@@ -41,8 +41,8 @@ func (b *Broker) checkMirror(ctx context.Context, req *protocol.AlterMirrorReque
 		return kerr.ClusterAuthorizationFailed
 	case b.forwarder.FollowsApache():
 		return errcode.New(kerr.UnsupportedVersion, "The active controller runs Apache Kafka, which has no mirrors. Move the controllers to ottla first.")
-	case req.Op == protocol.CreateMirror && img.WhyNoMirrors() != "": // the controller may be of an earlier release
-		return errcode.New(kerr.UnsupportedVersion, "%s", img.WhyNoMirrors())
+	case req.Op == protocol.CreateMirror && !img.AllOttla(): // the controller may be Apache Kafka's
+		return errcode.New(kerr.UnsupportedVersion, "%s", img.WhyNotAllOttla("Mirrors"))
 	case req.Op != protocol.CreateMirror && (req.Op != protocol.UpdateMirror || req.KeepSourceConfig):
 		return nil
 	}

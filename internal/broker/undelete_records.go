@@ -83,7 +83,7 @@ func (l *lookup) topicToUndelete(req *protocol.UndeleteRecordsRequest) (*metadat
 	if ids := l.broker.Remote.BrokersWithoutFencing(); len(ids) > 0 {
 		names := each(ids, func(id int32) string { return strconv.Itoa(int(id)) })
 		return nil, errcode.New(kerr.UnsupportedVersion,
-			"deletions have no grace time while these brokers are registered with Apache Kafka or an earlier release of ottla: %s", strings.Join(names, ", "))
+			"deletions have no grace time while these brokers are registered with Apache Kafka: %s", strings.Join(names, ", "))
 	}
 	return topic, nil
 }

@@ -248,9 +248,6 @@ func (a *app) reverseMirror(ctx context.Context, c *mirrors.Client, name string,
 	if plan.KeepsSettings {
 		a.note("topic settings do not follow on the way back, because mirror %s overrides the retention; the old source keeps its own", name)
 	}
-	if plan.KeepsACLs {
-		a.note("warning: ACLs that you delete here from now on stay at the old source; delete them there too, or first run there: ottla cluster upgrade")
-	}
 	if len(plan.Older) > 0 {
 		a.note("warning: the old source also deletes %s; to keep them, first leave settings out of: %s --follow", olderOffsets(plan.Older), quote.Command("ottla mirror update", "", name))
 	}

@@ -69,7 +69,7 @@ func (t *turn) changeMirror(req *protocol.AlterMirrorRequest) error {
 }
 
 func (t *turn) createMirror(req *protocol.AlterMirrorRequest) error {
-	if why := t.image().WhyNoMirrors(); why != "" {
+	if why := t.image().WhyNotAllOttla("Mirrors"); why != "" {
 		return refuse(kerr.UnsupportedVersion, "%s", why)
 	}
 	if err := t.setMirror(metadata.Mirror{MirrorSpec: req.Spec, State: protocol.Mirroring, SinceMs: t.now.UnixMilli()}); err != nil {
@@ -273,11 +273,11 @@ func (t *turn) deleteMirror(m *metadata.Mirror) error {
 
 // checkBrokerMirrors refuses a broker that would write to mirrored topics.
 func (t *turn) checkBrokerMirrors(id int32, features []metadata.FeatureRange) error {
-	if supports(features, protocol.OttlaVersion1) {
+	if metadata.RunsOttla(features) {
 		return nil
 	}
 	for m := range t.image().Mirrors() {
-		return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka or an earlier release of ottla, which would accept writes to mirrored topics: "+
+		return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka, which would accept writes to mirrored topics: "+
 			"promote mirror %s and delete it", id, m.Name)
 	}
 	return nil

@@ -24,6 +24,10 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 		resp.ErrorCode, _ = codeOf(err)
 		return reply(resp)
 	}
+	if resp.ErrorCode = t.refuseOldBroker(t.image().Broker(req.BrokerID)); resp.ErrorCode != 0 {
+		return reply(resp)
+	}
+	t.raiseRetiredLevel()
 	s := t.noteHeartbeat(req)
 	t.memory.noteBroker(req.BrokerID, protocol.MemoryLimitsOf(req))
 	t.adoptMinISR()

@@ -182,8 +182,11 @@ func (t *turn) checkFeatures(ranges []metadata.FeatureRange) error {
 			return refuse(kerr.UnsupportedVersion, "the cluster is at level %d of %s, the node supports levels %d to %d", level, name, f.Min, f.Max)
 		}
 	}
-	if highest, isOttla := metadata.OttlaSupport(ranges); isOttla && highest < t.image().OttlaVersion() {
+	if highest := metadata.OttlaSupport(ranges); metadata.RunsOttla(ranges) && highest < t.image().OttlaVersion() {
 		return refuse(kerr.UnsupportedVersion, "the cluster is at level %d of %s, the node supports levels 0 to %d", t.image().OttlaVersion(), protocol.FeatureOttla, highest)
+	}
+	if t.checkRelease(ranges) != nil {
+		return refuse(kerr.UnsupportedVersion, "the node runs an older release of ottla, which cannot run beside this one: upgrade it")
 	}
 	return nil
 }

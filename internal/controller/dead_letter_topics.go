@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -24,7 +23,7 @@ var deadLetterSettings = map[string]string{
 // topic gets the default number of replicas, or that of its source if that is higher.
 func (t *turn) deadLetterTopicRequest(name string) (*kmsg.CreateTopicsRequestTopic, error) {
 	source := t.image().DeadLetterSource(name)
-	if source == nil || !t.image().Supports(protocol.OttlaVersion4) {
+	if source == nil || !t.image().AtLatestLevel() {
 		return nil, refuse(kerr.InvalidTopicException, "Topic '%s' is named like the dead letters of a share group, which brokers create. Choose another name.", name)
 	}
 	req := &kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: -1}
@@ -59,7 +58,7 @@ func (t *turn) deleteDeadLetterTopics(source *metadata.Topic) {
 // those that it deletes.
 func (t *turn) copyWholeJobs(group string, next map[string]string, named map[string]bool) {
 	img := t.image()
-	if !img.Supports(protocol.OttlaVersion4) {
+	if !img.AtLatestLevel() {
 		return
 	}
 	isOpen := func(key string) bool {

@@ -185,7 +185,7 @@ func (t *turn) isOverdue(s *session) bool {
 func (t *turn) demote(d protocol.Demotion) bool {
 	id := d.BrokerID
 	symptoms := &t.sessions.of[id].symptoms
-	if !supports(t.image().Broker(id).Features, protocol.OttlaVersion1) {
+	if !metadata.RunsOttla(t.image().Broker(id).Features) {
 		return false // Apache Kafka's brokers keep Apache Kafka's timing
 	}
 	switch {

@@ -19,7 +19,7 @@ const (
 func (t *turn) endSession(req *protocol.EndSessionRequest) answer {
 	resp := new(protocol.EndSessionResponse)
 	switch {
-	case !t.image().Supports(protocol.OttlaVersion3):
+	case !t.image().AllOttla():
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 	case req.SessionID == metadata.OlderSessions || len(req.SessionID) > maxSessionID || req.LifetimeMs <= 0:
 		resp.ErrorCode = kerr.InvalidRequest.Code

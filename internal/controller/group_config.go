@@ -27,13 +27,13 @@ func (t *turn) checkGroupConfig(c *config.Config, group string, next map[string]
 	}
 	old := t.image().Config(metadata.Resource{Type: metadata.GroupConfig, Name: group})
 	for _, name := range slices.Sorted(maps.Keys(next)) {
-		level := protocol.OttlaVersion2
-		if name == metadata.DeadLetterBuiltInKey {
-			level = protocol.OttlaVersion4
-		}
-		if _, had := old[name]; !had && strings.HasPrefix(name, "ottla.") && !t.image().Supports(level) {
-			return refuse(kerr.InvalidConfig, "%s needs level %d of %s, and no node of Apache Kafka. Upgrade all nodes, and run `ottla cluster upgrade`.",
-				name, level, protocol.FeatureOttla)
+		switch _, had := old[name]; {
+		case had || !strings.HasPrefix(name, "ottla."):
+		case !t.image().AllOttla():
+			return refuse(kerr.InvalidConfig, "%s", t.image().WhyNotAllOttla("Keys such as "+name))
+		case name == metadata.DeadLetterBuiltInKey && !t.image().AtLatestLevel():
+			return refuse(kerr.InvalidConfig, "%s needs level %d of %s. Upgrade all nodes, and run `ottla cluster upgrade`.",
+				name, protocol.OttlaVersionLatest, protocol.FeatureOttla)
 		}
 	}
 	return nil

@@ -126,6 +126,9 @@ func (l *loop) serveAll(ctx context.Context) error {
 		case <-wake.C:
 			l.tick()
 		}
+		if l.world.failure != nil {
+			return l.world.failure
+		}
 		l.committed.SnapshotIfDue(l.quorum.SaveSnapshot, l.quorum.LacksSnapshot())
 		l.allowForDelays()
 		sleep := l.untilNext()
@@ -314,6 +317,7 @@ func (l *loop) activate(epoch int32) error {
 	}
 	l.decide(func(t *turn) {
 		t.registerSelf(l.c.registration)
+		t.raiseRetiredLevel()
 		t.dropObsoleteControllers()
 	})
 	return nil

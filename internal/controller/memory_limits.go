@@ -69,7 +69,7 @@ func (t *turn) admitFor(newOwner string, o metadata.Object, minor bool, change f
 // newOwner returns the requester, if that can be stored as the owner of an object. Clients that
 // have not authenticated cannot be told apart, and need no record.
 func (t *turn) newOwner(o metadata.Object) string {
-	if t.asker == auth.Anonymous || t.asker == (auth.Principal{}) || !t.image().Supports(protocol.OttlaVersion2) || metadata.OwnerRecord(o, t.asker.String()) == nil {
+	if t.asker == auth.Anonymous || t.asker == (auth.Principal{}) || !t.image().AllOttla() || metadata.OwnerRecord(o, t.asker.String()) == nil {
 		return capacity.Unowned
 	}
 	return t.asker.String()

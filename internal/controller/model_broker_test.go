@@ -248,7 +248,7 @@ func (b *broker) apply(img *metadata.Image) {
 	b.followLineage(now)
 	env := b.env()
 	r := state.Registration{Replicas: now.Replicas, ISR: now.ISR, Leader: now.Leader, LeaderEpoch: now.LeaderEpoch, PartitionEpoch: now.PartitionEpoch}
-	r.HasELR = len(now.ELR)+len(now.LastKnownELR) > 0 && b.image.OttlaVersion() >= protocol.OttlaVersion2
+	r.HasELR = len(now.ELR)+len(now.LastKnownELR) > 0 && b.image.OttlaVersion() > 0
 	b.p.Become(r, b.disk.end(), b.disk.synced, &env)
 	if now != was && now.Leader == b.id && now.LeaderRecoveryState == metadata.Recovering { // nothing is left to recover
 		b.propose(&state.Proposal{ISR: now.ISR, LeaderEpoch: now.LeaderEpoch, PartitionEpoch: now.PartitionEpoch})

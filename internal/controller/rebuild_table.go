@@ -34,8 +34,8 @@ func (t *turn) beginRebuild(table protocol.Table, offsets []int64) (*protocol.Ta
 	switch name := table.Spec.Name; {
 	case table.Spec.Mode == protocol.TableAppend:
 		return nil, refuse(kerr.InvalidRequest, "Table %s is an append table, which cannot be rebuilt. Delete it, and create it again.", name)
-	case !t.image().Supports(protocol.OttlaVersion3):
-		return nil, refuse(kerr.UnsupportedVersion, "A rebuild needs level %d of %s. Run `ottla cluster upgrade`.", protocol.OttlaVersion3, protocol.FeatureOttla)
+	case !t.image().AllOttla():
+		return nil, refuse(kerr.UnsupportedVersion, "%s", t.image().WhyNotAllOttla("Rebuilds"))
 	case t.image().TableTopic(&table) == nil:
 		return nil, refuse(kerr.InvalidRequest, "The topic of table %s was deleted, so it cannot be rebuilt.", name)
 	}

@@ -21,7 +21,7 @@ func (t *turn) checkTopicConfig(c *config.Config, settings map[string]string) er
 		return err
 	}
 	for b := range t.image().Brokers() {
-		if !isOttla(b.Features) {
+		if !metadata.RunsOttla(b.Features) {
 			return refuse(kerr.InvalidConfig, "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list, "+
 				"as long as brokers of Apache Kafka are registered, such as %d.", b.ID)
 		}
@@ -32,7 +32,7 @@ func (t *turn) checkTopicConfig(c *config.Config, settings map[string]string) er
 // checkRemoteCompaction refuses a broker that does not know what compacted topics have in remote
 // storage.
 func (t *turn) checkRemoteCompaction(id int32, features []metadata.FeatureRange) error {
-	if isOttla(features) {
+	if metadata.RunsOttla(features) {
 		return nil
 	}
 	for topic := range t.image().Topics() {
@@ -42,9 +42,4 @@ func (t *turn) checkRemoteCompaction(id int32, features []metadata.FeatureRange)
 		}
 	}
 	return nil
-}
-
-func isOttla(features []metadata.FeatureRange) bool {
-	_, ok := metadata.OttlaSupport(features)
-	return ok
 }

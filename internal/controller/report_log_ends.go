@@ -44,13 +44,13 @@ func (rs recoveries) electedIntact(id topicpartition.ByID, leaderEpoch int32) bo
 }
 
 // recoversLeaders reports whether leader recovery is in force. If not, the last leader is elected.
-func (t *turn) recoversLeaders() bool { return t.elr() && t.image().Supports(protocol.OttlaVersion1) }
+func (t *turn) recoversLeaders() bool { return t.elr() && t.image().AllOttla() }
 
 // awaitsRelease reports whether a partition with min.insync.replicas=1 keeps a second member, see
 // [change.keepsMembers]. Without durable acks a recovery needs all members, and would only wait for
 // one more.
 func (t *turn) awaitsRelease() bool {
-	return t.image().Supports(protocol.OttlaVersion2) && t.setting("ottla.acks.durable", metadata.ClusterDefaults) == "true"
+	return t.image().AllOttla() && t.setting("ottla.acks.durable", metadata.ClusterDefaults) == "true"
 }
 
 // reportLogEnds notes a broker's logs, and elects leaders for the partitions that can have one now.
@@ -58,8 +58,8 @@ func (t *turn) awaitsRelease() bool {
 func (t *turn) reportLogEnds(req *protocol.ReportLogEndsRequest) answer {
 	resp := new(protocol.ReportLogEndsResponse)
 	err := t.checkBroker(req.BrokerID, req.BrokerEpoch)
-	if err == nil && !t.image().Supports(protocol.OttlaVersion1) {
-		err = refuse(kerr.UnsupportedVersion, "level 1 of %s is not in force", protocol.FeatureOttla)
+	if err == nil && !t.image().AllOttla() {
+		err = refuse(kerr.UnsupportedVersion, "%s", t.image().WhyNotAllOttla("Reports of log ends"))
 	}
 	if err != nil {
 		resp.ErrorCode, _ = codeOf(err)

@@ -13,7 +13,6 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -93,10 +92,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			}
 			turn.fence(id)
 		}
-	case "old-cluster": // as release 0.9.0 made it
+	case "old-cluster": // as one that comes from Apache Kafka
 		turn.emit(metadata.OttlaVersionRecord(0))
 	case "ottla-version":
-		return fmt.Sprintf("finalized %d, in force: %t", s.img.OttlaVersion(), s.img.Supports(protocol.OttlaVersion2))
+		return fmt.Sprintf("finalized %d, all ottla: %t, latest: %t", s.img.OttlaVersion(), s.img.AllOttla(), s.img.AtLatestLevel())
 	case "voters":
 		s.voters = nil
 		for _, arg := range d.CmdArgs {

@@ -7,7 +7,6 @@ import (
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 )
 
 // A leader is stranded if it sends heartbeats, its ISR is below min.insync.replicas, and enough
@@ -46,7 +45,7 @@ func (t *turn) replaceIfStranded(leader int32) {
 // followers that cannot join may lead in it.
 func (t *turn) strandedPartitions(leader int32) (changes []*change) {
 	cutOff, stalled := t.silenceReporters(leader), t.longStalledDirs(leader)
-	if len(cutOff)+len(stalled) == 0 || !supports(t.image().Broker(leader).Features, protocol.OttlaVersion1) {
+	if len(cutOff)+len(stalled) == 0 || !metadata.RunsOttla(t.image().Broker(leader).Features) {
 		return nil
 	}
 	var healthy []int32

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -10,7 +9,7 @@ import (
 // be stored. Brokers apply the denials of all groups to any other token.
 func (t *turn) emitToken(r *records.DelegationTokenRecord) {
 	t.emit(r)
-	if t.askerGroups == nil || r.Owner != r.Requester || !t.image().Supports(protocol.OttlaVersion3) {
+	if t.askerGroups == nil || r.Owner != r.Requester || !t.image().AllOttla() {
 		return
 	}
 	if groups := metadata.TokenGroupsRecord(r.TokenID, t.askerGroups); len(*groups.Value) <= maxConfigValue {

@@ -10,7 +10,6 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/policy"
-	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -212,9 +211,8 @@ func (t *turn) validateRules(r metadata.Resource, next map[string]string) error 
 		if r != metadata.ClusterDefaults {
 			return refuse(kerr.InvalidConfig, "%s can be set only for the cluster, not for one broker.", key)
 		}
-		if t.image().OttlaVersion() < protocol.OttlaVersion2 {
-			return refuse(kerr.InvalidConfig, "Topic policies need level %d of %s, since controllers of earlier releases ignore them. "+
-				"Upgrade all nodes, and run: ottla cluster upgrade", protocol.OttlaVersion2, protocol.FeatureOttla)
+		if t.image().OttlaVersion() == 0 { // Apache Kafka's brokers forward their requests, and do no harm
+			return refuse(kerr.InvalidConfig, "%s", t.image().WhyNotAllOttla("Topic policies"))
 		}
 		if _, err := policy.ParseSetting(key, next[key]); err != nil {
 			return refuse(kerr.InvalidConfig, "Invalid topic policy: %v", err)

@@ -27,7 +27,8 @@ type answer func(offset int64) kmsg.Response
 func reply(resp kmsg.Response) answer { return func(int64) kmsg.Response { return resp } }
 
 // A world is what decisions depend on besides the metadata. A turn only reads it. The exceptions
-// are sessions, recoveries, memory and the demotion, which may get lost with the leadership.
+// are sessions, recoveries, memory and the demotion, which may get lost with the leadership, and
+// failure.
 type world struct {
 	nodeID     int32
 	clusterID  string
@@ -39,6 +40,7 @@ type world struct {
 	newID      func() uuid.UUID        // a random id
 	demotion   protocol.Demotion
 	memory     nodeMemory
+	failure    error         // why the controller must stop; see [turn.refuseOldBroker]
 	commitWait peak.Duration // how long entries of the log wait for their commit
 	// spread says at which broker the placement of the next partition begins.
 	spread int

@@ -136,6 +136,8 @@ func (t *turn) checkFeatureUpdate(u *kmsg.UpdateFeaturesRequestFeatureUpdate, ve
 		return refuse(kerr.InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s", now, u.MaxVersionLevel, why)
 	case (u.Feature == protocol.FeatureELR || u.Feature == protocol.FeatureOttla) && u.MaxVersionLevel > 0 && t.version < protocol.ELRSince:
 		return bad("It needs metadata.version %s or newer.", protocol.ELRSince)
+	case u.Feature == protocol.FeatureOttla && protocol.OttlaVersion(u.MaxVersionLevel).IsRetired():
+		return bad("Levels 1 and 2 are retired. Run `ottla cluster upgrade`.")
 	case u.Feature == protocol.FeatureOttla:
 		if below := t.nodesBelow(protocol.OttlaVersion(u.MaxVersionLevel)); len(below) > 0 {
 			return bad("Nodes %v have not registered with a release that supports it: upgrade and start them, or remove them.", below)

@@ -18,7 +18,7 @@ func (t *turn) writeHolds(req *protocol.WriteHoldsRequest) answer {
 	if resp.ErrorCode, _ = codeOf(t.checkBroker(req.BrokerID, req.BrokerEpoch)); resp.ErrorCode != 0 {
 		return reply(resp)
 	}
-	if !img.Supports(protocol.OttlaVersion4) {
+	if !img.AtLatestLevel() {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return reply(resp)
 	}

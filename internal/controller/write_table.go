@@ -94,7 +94,7 @@ func (t *turn) changeTable(req *protocol.WriteTableRequest) (*protocol.Table, er
 
 func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	img, siblings := t.image(), 0
-	if err := cmp.Or(checkTableSpec(asked.Spec), checkTableOptions(img, asked.Spec)); err != nil {
+	if err := cmp.Or(checkTableSpec(asked.Spec), checkTableOptions(asked.Spec)); err != nil {
 		return nil, err
 	}
 	for other := range img.Tables() {
@@ -103,8 +103,8 @@ func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 		}
 	}
 	switch {
-	case img.WhyNoTables() != "":
-		return nil, refuse(kerr.UnsupportedVersion, "%s", img.WhyNoTables())
+	case !img.AllOttla():
+		return nil, refuse(kerr.UnsupportedVersion, "%s", img.WhyNotAllOttla("Tables"))
 	case img.TableCount() >= maxTables || siblings >= maxTablesOfTopic:
 		return nil, refuse(kerr.PolicyViolation, "A cluster can have %d tables, and a topic %d. Delete one first.", maxTables, maxTablesOfTopic)
 	case img.TableTopic(asked) == nil: // last, so that a dry run checks the rest before the topic exists
@@ -112,10 +112,7 @@ func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	}
 	// Versions start at the time, so that a remedy for a deleted table fits no successor.
 	now := t.now.UnixMilli()
-	table := protocol.Table{ID: asked.ID, TopicID: asked.TopicID, Spec: asked.Spec, Placement: asked.Placement, CreatedMs: now, Version: now}
-	if img.Supports(protocol.OttlaVersion3) {
-		table.Level = protocol.OttlaVersion3
-	}
+	table := protocol.Table{ID: asked.ID, TopicID: asked.TopicID, Spec: asked.Spec, Placement: asked.Placement, CreatedMs: now, Level: protocol.OttlaVersion3, Version: now}
 	return t.admitTable(table)
 }
 
@@ -140,11 +137,9 @@ func checkTableSpec(s protocol.TableSpec) error {
 	return nil
 }
 
-// checkTableOptions checks the settings of level 3.
-func checkTableOptions(img *metadata.Image, s protocol.TableSpec) error {
+// checkTableOptions checks the values, retention and history of a table.
+func checkTableOptions(s protocol.TableSpec) error {
 	switch maxHistory := maxHistoryIntervals * s.Interval(); {
-	case s.NeedsLevel3() && !img.Supports(protocol.OttlaVersion3):
-		return refuse(kerr.UnsupportedVersion, "The values, retention and history of a table need level 3 of %s. Run `ottla cluster upgrade`.", protocol.FeatureOttla)
 	case s.Values != "" && s.Values != protocol.JSONValues && s.Values != protocol.BytesValues:
 		return refuse(kerr.InvalidRequest, "The values of a table are json or bytes, not %.50q.", s.Values)
 	case s.Values != "" && s.Subject != "":
@@ -164,7 +159,7 @@ func checkTableOptions(img *metadata.Image, s protocol.TableSpec) error {
 }
 
 func (t *turn) updateTable(table protocol.Table, spec protocol.TableSpec) (*protocol.Table, error) {
-	if err := cmp.Or(checkTableSpec(spec), checkTableOptions(t.image(), spec)); err != nil {
+	if err := cmp.Or(checkTableSpec(spec), checkTableOptions(spec)); err != nil {
 		return nil, err
 	}
 	if table.Spec == spec {
@@ -233,7 +228,7 @@ func (t *turn) swapPointer(table protocol.Table, req *protocol.WriteTableRequest
 
 // markCompacted keeps the first range. The version stays, so that the writer's turn can commit.
 func (t *turn) markCompacted(table protocol.Table, compacted protocol.TableCompacted) (*protocol.Table, error) {
-	if !table.Compacted.IsZero() || !t.image().Supports(protocol.OttlaVersion4) {
+	if !table.Compacted.IsZero() || !t.image().AtLatestLevel() {
 		return &table, nil
 	}
 	table.Compacted = compacted

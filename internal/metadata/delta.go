@@ -60,7 +60,7 @@ func (d *Delta) Apply(offset int64, epoch int32) *Image {
 	d.applyTopics()
 	d.applyUsage()
 	if d.others || len(d.brokers) > 0 {
-		d.next.ottlaInForce, d.next.hasApacheBroker = d.next.levelInForce(), d.next.findApacheBroker()
+		d.next.classifyNodes()
 	}
 	return d.next
 }

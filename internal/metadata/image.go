@@ -40,10 +40,9 @@ type Image struct {
 	// not metadata records.
 	KRaftVersion int16
 
-	// The finalized level of ottla.version, and the one in force: ottlaInForce ≤ ottlaVersion.
-	ottlaVersion, ottlaInForce protocol.OttlaVersion
-	hasApacheBroker            bool
-	minISRChosen               bool // see MinISRChosenRecord
+	ottlaVersion              protocol.OttlaVersion // finalized
+	allOttla, hasApacheBroker bool                  // see classifyNodes
+	minISRChosen              bool                  // see MinISRChosenRecord
 
 	features    persistent.SortedMap[string, int16]
 	brokers     persistent.SortedMap[int32, *Broker]

@@ -110,18 +110,6 @@ func (img *Image) MirroredTopics(mirror string) iter.Seq[*Topic] {
 	}
 }
 
-// WhyNoMirrors returns why the cluster cannot have mirrors, for an administrator; "" if it can.
-func (img *Image) WhyNoMirrors() string {
-	if below := img.NodesBelow(protocol.OttlaVersion1); len(below) > 0 {
-		return fmt.Sprintf("Nodes %v run Apache Kafka or an earlier release of ottla, which would accept writes to mirrored topics. "+
-			"Upgrade them, or unregister them if they are gone.", below)
-	}
-	if !img.Supports(protocol.OttlaVersion1) {
-		return fmt.Sprintf("Mirrors need level %d of %s. Run `ottla cluster upgrade`.", protocol.OttlaVersion1, protocol.FeatureOttla)
-	}
-	return ""
-}
-
 // Mirrored returns the state of the topic's first partition, whose mirror and source are those of
 // all; nil if the topic was never mirrored.
 func (t *Topic) Mirrored() *Mirrored {

@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,8 +12,8 @@ import (
 
 // levelResource holds the finalized level of ottla.version in the metadata log, as a setting of a
 // broker that cannot exist. A FeatureLevelRecord would close the way back to Apache Kafka, whose
-// controllers stop at a feature that they do not know. They keep a setting, and so does ottla
-// 0.9.0. No request can read or change this resource.
+// controllers stop at a feature that they do not know. They keep a setting. No request can read or
+// change this resource.
 var levelResource = BrokerResource(-1)
 
 // OttlaVersionRecord returns the record that finalizes a level of ottla.version.
@@ -77,69 +79,86 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	return err
 }
 
-// OttlaVersion returns the finalized level of ottla.version. [Image.Supports] says whether it is in
-// force.
+// OttlaVersion returns the finalized level of ottla.version.
 func (img *Image) OttlaVersion() protocol.OttlaVersion { return img.ottlaVersion }
 
-// Supports reports whether nodes may use the records and requests of a level of ottla.version: the
-// level is finalized, and every registered broker and controller supports it.
-func (img *Image) Supports(level protocol.OttlaVersion) bool { return img.ottlaInForce >= level }
+// AllOttla reports whether nodes may use ottla's own records and requests: ottla.version is above 0,
+// and no registered broker or controller runs Apache Kafka.
+//
+// It does not matter which levels the registrations support. After a stop of all nodes they are
+// those of an older release, and leader recovery must work before each node has registered again.
+// No such release runs beside this one: see [protocol.CheckRollingUpgrade].
+func (img *Image) AllOttla() bool { return img.allOttla }
+
+// AtLatestLevel reports whether nodes may also use what the previous release would misread: the
+// cluster is [Image.AllOttla], and `ottla cluster upgrade` has finalized this release's level.
+func (img *Image) AtLatestLevel() bool {
+	return img.allOttla && img.ottlaVersion >= protocol.OttlaVersionLatest
+}
+
+// WhyNotAllOttla returns the cause and the remedy for an administrator, if the cluster is not
+// [Image.AllOttla]. Otherwise it returns "". subject is what needs that, in the plural.
+func (img *Image) WhyNotAllOttla(subject string) string {
+	if img.allOttla {
+		return ""
+	}
+	if apache := img.ApacheNodes(); len(apache) > 0 {
+		return fmt.Sprintf("%s need ottla on all nodes, but nodes %v run Apache Kafka. Replace them, or unregister them if they are gone.", subject, apache)
+	}
+	return fmt.Sprintf("%s need a level of %s above 0. Run `ottla cluster upgrade`.", subject, protocol.FeatureOttla)
+}
 
 // HasApacheBroker reports whether a registered broker runs Apache Kafka.
 func (img *Image) HasApacheBroker() bool { return img.hasApacheBroker }
 
-// findApacheBroker computes HasApacheBroker.
-func (img *Image) findApacheBroker() bool {
+// classifyNodes computes AllOttla and HasApacheBroker.
+func (img *Image) classifyNodes() {
+	img.allOttla, img.hasApacheBroker = img.ottlaVersion > 0 && len(img.ApacheNodes()) == 0, false
 	for b := range img.Brokers() {
-		if _, isOttla := OttlaSupport(b.Features); !isOttla {
-			return true
-		}
+		img.hasApacheBroker = img.hasApacheBroker || !RunsOttla(b.Features)
 	}
-	return false
 }
 
-// NodesBelow returns the ids of the registered brokers and controllers that do not support a level
-// of ottla.version, each once.
-func (img *Image) NodesBelow(level protocol.OttlaVersion) []int32 {
-	below := map[int32]struct{}{}
+// ApacheNodes returns the ids of the registered brokers and controllers that run Apache Kafka.
+func (img *Image) ApacheNodes() []int32 {
+	return img.nodesWhere(func(features []FeatureRange) bool { return !RunsOttla(features) })
+}
+
+// NodesWithout returns the ids of the registered brokers and controllers that keep a level of
+// ottla.version from being finalized.
+func (img *Image) NodesWithout(level protocol.OttlaVersion) []int32 {
+	return img.nodesWhere(func(features []FeatureRange) bool { return OttlaSupport(features) < level })
+}
+
+// nodesWhere returns the ids of the brokers and controllers whose registration matches, each once.
+func (img *Image) nodesWhere(matches func([]FeatureRange) bool) []int32 {
+	ids := map[int32]struct{}{}
 	for b := range img.Brokers() {
-		if supported, _ := OttlaSupport(b.Features); supported < level {
-			below[b.ID] = struct{}{}
+		if matches(b.Features) {
+			ids[b.ID] = struct{}{}
 		}
 	}
 	for c := range img.Controllers() {
-		if supported, _ := OttlaSupport(c.Features); supported < level {
-			below[c.ID] = struct{}{}
+		if matches(c.Features) {
+			ids[c.ID] = struct{}{}
 		}
 	}
-	return sorted(below)
+	return sorted(ids)
 }
 
-// levelInForce returns the highest level that is finalized and that all nodes support.
-func (img *Image) levelInForce() protocol.OttlaVersion {
-	level := img.ottlaVersion
-	for level > 0 && len(img.NodesBelow(level)) > 0 {
-		level--
-	}
-	return level
+// RunsOttla reports whether the features of a registration are those of ottla, and not of Apache
+// Kafka.
+func RunsOttla(features []FeatureRange) bool {
+	return slices.ContainsFunc(features, func(f FeatureRange) bool { return f.Name == protocol.FeatureOttla })
 }
 
-// OttlaSupport returns the highest level of ottla.version among the features of a registration. ok
-// is false if it has none: the node is Apache Kafka's, or a controller of ottla 0.9.0 or earlier.
-func OttlaSupport(features []FeatureRange) (level protocol.OttlaVersion, ok bool) {
+// OttlaSupport returns the highest level of ottla.version among the features of a registration. It
+// is 0 for Apache Kafka.
+func OttlaSupport(features []FeatureRange) protocol.OttlaVersion {
 	for _, f := range features {
 		if f.Name == protocol.FeatureOttla {
-			return protocol.OttlaVersion(f.Max), true
+			return protocol.OttlaVersion(f.Max)
 		}
 	}
-	return 0, false
-}
-
-// HasAuditTrail reports whether a controller's release keeps an audit trail. c may be nil.
-func (c *Controller) HasAuditTrail() bool {
-	if c == nil {
-		return false
-	}
-	level, _ := OttlaSupport(c.Features)
-	return level >= protocol.OttlaVersion3
+	return 0
 }

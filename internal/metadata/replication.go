@@ -55,7 +55,7 @@ func (img *Image) DefaultReplicas() int {
 // HasDefaultMinISR reports whether a min.insync.replicas that is not set follows the replication
 // factor, see [MinISROf]. It does not while a node of Apache Kafka is registered. Such a leader
 // would commit alone, while the controller keeps the other replicas eligible (KIP-966).
-func (img *Image) HasDefaultMinISR() bool { return img.Supports(protocol.OttlaVersion4) }
+func (img *Image) HasDefaultMinISR() bool { return img.AtLatestLevel() }
 
 // DefaultMinISR returns min.insync.replicas for a replication factor, if no setting has one.
 func (img *Image) DefaultMinISR(factor int) int {
@@ -121,7 +121,7 @@ func (img *Image) ClusterSettings() map[string]string {
 
 // CanUnsetMinISR reports whether clients see a placeholder as a key that is not set. That needs
 // every controller to note it when a client sets the same value.
-func (img *Image) CanUnsetMinISR() bool { return len(img.NodesBelow(protocol.OttlaVersion4)) == 0 }
+func (img *Image) CanUnsetMinISR() bool { return len(img.NodesWithout(protocol.OttlaVersion4)) == 0 }
 
 // ChangesMinISR reports whether the delta may change min.insync.replicas without changing a
 // setting.

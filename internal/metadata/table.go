@@ -3,7 +3,6 @@ package metadata
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"iter"
 
 	"ottla/internal/base/persistent"
@@ -50,8 +49,7 @@ func (img *Image) TableOwner(t *protocol.Table) string {
 func (img *Image) TableWriter(t *protocol.Table) int32 {
 	writer, highest := int32(-1), uint64(0)
 	for b := range img.UnfencedBrokers() {
-		level, _ := OttlaSupport(b.Features)
-		if level < protocol.OttlaVersion2 || t.Placement.Node >= 0 && t.Placement.Node != b.ID {
+		if !RunsOttla(b.Features) || t.Placement.Node >= 0 && t.Placement.Node != b.ID {
 			continue
 		}
 		sum := sha256.Sum256(binary.BigEndian.AppendUint32([]byte(t.ID), uint32(b.ID)))
@@ -60,18 +58,6 @@ func (img *Image) TableWriter(t *protocol.Table) int32 {
 		}
 	}
 	return writer
-}
-
-// WhyNoTables returns why no table can be created, for an administrator; "" if one can.
-func (img *Image) WhyNoTables() string {
-	if below := img.NodesBelow(protocol.OttlaVersion2); len(below) > 0 {
-		return fmt.Sprintf("Nodes %v run Apache Kafka or an earlier release of ottla, which have no tables. "+
-			"Upgrade them, or unregister them if they are gone.", below)
-	}
-	if !img.Supports(protocol.OttlaVersion2) {
-		return fmt.Sprintf("Tables need level %d of %s. Run `ottla cluster upgrade`.", protocol.OttlaVersion2, protocol.FeatureOttla)
-	}
-	return ""
 }
 
 // TableRecord returns the record that sets a table, or deletes it if t is nil.

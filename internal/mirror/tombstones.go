@@ -48,7 +48,7 @@ func (c *copier) judgeGaps(tail replica.MirrorTail, offset int64, run *run, sour
 }
 
 // storesFlaws reports whether all controllers store flaws. Until then only the leader knows them.
-func storesFlaws(img *metadata.Image) bool { return img.Supports(protocol.OttlaVersion4) }
+func storesFlaws(img *metadata.Image) bool { return img.AtLatestLevel() }
 
 // noteHarmless notes that the tombstones which the source has removed so far are of records that
 // the copy never had. That matters only for the gaps after a run.

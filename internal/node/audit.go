@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/audit/trail"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -25,13 +26,13 @@ func (n *Node) openAuditTrail(context.Context) error {
 	return nil
 }
 
-// auditPeers implements [trail.Peers] with the other voters whose release has an audit trail.
+// auditPeers implements [trail.Peers] with the other voters that run ottla.
 type auditPeers struct{ *Node }
 
 func (p auditPeers) Watch() (controllers []trail.Controller, _ <-chan struct{}) {
 	img, changed := p.view.Watch()
 	for c := range img.Controllers() {
-		if at, votes := p.metadata.VoterEndpoint(c.ID, p.view.Static.ControllerListener()); votes && c.ID != p.view.NodeID && c.HasAuditTrail() {
+		if at, votes := p.metadata.VoterEndpoint(c.ID, p.view.Static.ControllerListener()); votes && c.ID != p.view.NodeID && metadata.RunsOttla(c.Features) {
 			controllers = append(controllers, trail.Controller{ID: c.ID, Incarnation: c.Incarnation, Address: at.String()})
 		}
 	}

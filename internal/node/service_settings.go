@@ -63,14 +63,14 @@ func (b *brokerRole) queueSettings(img *metadata.Image) func(group string) queue
 	c := b.node.view.Config()
 	return func(group string) queue.Settings {
 		return queue.SettingsOf(c, img.Config(metadata.Resource{Type: metadata.GroupConfig, Name: group}),
-			img.FeatureLevel(protocol.FeatureShare), img.Supports(protocol.OttlaVersion4))
+			img.FeatureLevel(protocol.FeatureShare), img.AtLatestLevel())
 	}
 }
 
 // configureQueues passes the settings of share groups on, if a delta may have changed them.
 func (b *brokerRole) configureQueues(delta *metadata.Delta, img *metadata.Image) {
 	changed := delta.Prev().FeatureLevel(protocol.FeatureShare) != img.FeatureLevel(protocol.FeatureShare) ||
-		delta.Prev().Supports(protocol.OttlaVersion4) != img.Supports(protocol.OttlaVersion4)
+		delta.Prev().AtLatestLevel() != img.AtLatestLevel()
 	for c := range delta.Configs() {
 		changed = changed || c.Key.Type == metadata.GroupConfig || c.Key.Type == metadata.BrokerConfig
 	}

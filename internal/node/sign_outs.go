@@ -27,11 +27,11 @@ func (s SignOuts) Has(id string, began time.Time) bool {
 	return s.node.view.Image().SessionEnded(id, began.UnixMilli())
 }
 
-// Add ends a session on all nodes. It fails without an active controller, and below level 3 of
-// ottla.version.
+// Add ends a session on all nodes. It fails without an active controller, and unless all nodes
+// run ottla.
 func (s SignOuts) Add(ctx context.Context, id string, began time.Time, lifetime time.Duration) error {
-	if !s.node.view.Image().Supports(protocol.OttlaVersion3) {
-		return errors.New("that needs level 3 of ottla.version; upgrade all nodes, and run `ottla cluster upgrade`")
+	if why := s.node.view.Image().WhyNotAllOttla("Sign-outs on all nodes"); why != "" {
+		return errors.New(why)
 	}
 	resp, err := s.node.controllers.Forward(auth.AsNode(ctx), &protocol.EndSessionRequest{SessionID: id, BeganMs: began.UnixMilli(), LifetimeMs: lifetime.Milliseconds()})
 	if err == nil {

@@ -19,6 +19,7 @@ import (
 func (n *Node) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		n.loadCertificates,
+		n.checkControllerReleases,
 		n.bindListeners,
 		n.openDirs,
 		n.joinCluster,

@@ -98,7 +98,7 @@ const (
 	FailOverMirror MirrorOp = "failover"
 	DeleteMirror   MirrorOp = "delete"
 	// AdoptMirrorACLs makes the ACLs in a mirror's scope its own, as if it had copied them. It
-	// takes the names of the mirror's topics from Truncate. It needs [OttlaVersion2].
+	// takes the names of the mirror's topics from Truncate.
 	AdoptMirrorACLs MirrorOp = "adopt-acls"
 )
 

@@ -1,36 +1,52 @@
 package protocol
 
+import (
+	"errors"
+	"fmt"
+)
+
 // FeatureOttla is the feature that gates ottla's own records and requests between nodes. A node
 // that registers with it is one of ottla's. Apache Kafka's nodes do not know it, and may join a
 // cluster at any of its levels.
 const FeatureOttla = "ottla.version"
 
-// An OttlaVersion is a level of the feature ottla.version. Level 0 is release 0.9.0 and earlier.
+// An OttlaVersion is a level of the feature ottla.version. At level 0, nodes use no record or
+// request that Apache Kafka's would misread. A cluster that comes from Apache Kafka has that level.
 type OttlaVersion int16
 
 // The levels.
 const (
-	// OttlaVersion1: brokers report their log ends for leader recovery, and there may be mirrors.
-	// Brokers that support it also know the fencing and the grace time of tiered storage, whether
-	// it is finalized or not.
-	OttlaVersion1 OttlaVersion = 1
-	// OttlaVersion2: a leader commits nothing while its partition has an ELR or a last known ELR.
-	// So the controller can keep those with min.insync.replicas=1 too. Commits of a journal may
-	// overlap. There may be tables.
-	OttlaVersion2 OttlaVersion = 2
-	// OttlaVersion3: followers' fetch sessions have steady partitions. Tables have the settings
-	// of [TableSpec.NeedsLevel3], and new ones decode Kafka Connect's JSON in each mode.
-	// They can be rebuilt.
-	// Controllers apply the groups in an Envelope, and store those of delegation tokens, and the
-	// console's sign-outs.
+	// OttlaVersion3 is the highest level of the previous release. It has all that needs a cluster of
+	// ottla's nodes, such as leader recovery, mirrors and tables.
 	OttlaVersion3 OttlaVersion = 3
-	// OttlaVersion4: the records and requests that the safe defaults need.
+	// OttlaVersion4 adds the records and requests that the safe defaults need.
 	OttlaVersion4 OttlaVersion = 4
 
 	OttlaVersionLatest = OttlaVersion4
-	// OttlaVersionProtected is the lowest level with all protections of acknowledged records.
-	OttlaVersionProtected = OttlaVersion2
 )
+
+// IsRetired reports whether a level is 1 or 2. Only the metadata of older releases has these. This
+// release treats them as [OttlaVersion3], and its controller raises them to that.
+func (v OttlaVersion) IsRetired() bool { return 0 < v && v < OttlaVersion3 }
+
+// CheckRollingUpgrade returns an error if this release must not run beside a running node of ottla.
+// That node supports the levels up to supported, and the cluster is at the level finalized.
+//
+// At a retired level, the two would disagree on the rules that guard acknowledged records. For
+// example, this release's controller keeps replicas eligible while a leader at level 1 commits
+// without them.
+func CheckRollingUpgrade(supported, finalized OttlaVersion) error {
+	const stopAll = "stop all nodes, and then start them with this release"
+	switch {
+	case supported < OttlaVersion3:
+		return errors.New("it runs a release of ottla before 0.12.0, from which there is no rolling upgrade: " + stopAll +
+			", or first upgrade to 0.12.0 and run `ottla cluster upgrade`")
+	case supported < OttlaVersionLatest && finalized.IsRetired():
+		return fmt.Errorf("it runs ottla 0.12.0 at level %d of %s, and a rolling upgrade needs level %d: "+
+			"start this node with 0.12.0 again and run `ottla cluster upgrade`, or %s", finalized, FeatureOttla, OttlaVersion3, stopAll)
+	}
+	return nil
+}
 
 // NodeFeatures returns what a node of ottla registers with: [Features], and then ottla.version. The
 // caller owns the slice.

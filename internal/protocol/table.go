@@ -8,7 +8,7 @@ import (
 	"ottla/internal/base/humanize"
 )
 
-// The APIs of Apache Iceberg tables, which need level 2 of ottla.version. The metadata log has a
+// The APIs of Apache Iceberg tables, which need ottla on all nodes. The metadata log has a
 // [Table] as JSON; see docs/reference/format/tables.md.
 
 // A TableMode says how records become rows.
@@ -51,11 +51,6 @@ type TableSpec struct {
 	// RetentionMs is how long an append table keeps a row, by its timestamp; 0 is for ever.
 	RetentionMs int64 `json:"retentionMs,omitempty" own:"added"`
 	HistoryMs   int64 `json:"historyMs,omitempty" own:"added"` // see History; 0 is the default
-}
-
-// NeedsLevel3 reports whether the spec has a setting that release 0.11.0 would ignore.
-func (s TableSpec) NeedsLevel3() bool {
-	return s.Values != "" || s.RetentionMs != 0 || s.HistoryMs != 0
 }
 
 // History returns how long upkeep keeps a snapshot after it was replaced.
@@ -223,7 +218,7 @@ const (
 	DeleteTable TableOp = "delete" // the files stay
 	SwapPointer TableOp = "swap"   // only for the table's writer
 
-	// These need level 3 of ottla.version. See [TableRebuild].
+	// See [TableRebuild].
 	RebuildTable  TableOp = "rebuild" // also begins a rebuild again
 	FinishRebuild TableOp = "finish-rebuild"
 	CancelRebuild TableOp = "cancel-rebuild"

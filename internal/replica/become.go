@@ -8,7 +8,6 @@ import (
 	"ottla/internal/base/invariant"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
 )
@@ -129,7 +128,7 @@ func (p *partitionCore) registration(m *metadata.Partition) state.Registration {
 	return state.Registration{
 		Replicas: m.Replicas, ISR: m.ISR, Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 		// The level need not be in force: an ELR outlasts the registration of an Apache node.
-		HasELR: len(m.ELR)+len(m.LastKnownELR) > 0 && p.set.Image().OttlaVersion() >= protocol.OttlaVersion2,
+		HasELR: len(m.ELR)+len(m.LastKnownELR) > 0 && p.set.Image().OttlaVersion() > 0,
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"ottla/internal/base/sleep"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica/repair"
 	"ottla/internal/replica/state"
@@ -105,7 +104,7 @@ func (p *partitionCore) repairView(log *storage.Log, target *metadata.Partition,
 	v := repair.View{
 		Log: log, TopicID: p.topicID, Partition: p.id, LeaderEpoch: target.LeaderEpoch, HighWatermark: hw,
 		Leads: target.Leader == self, Electable: slices.Contains(target.ISR, self) || slices.Contains(target.ELR, self),
-		CanWithdraw: p.set.Image().Supports(protocol.OttlaVersion1),
+		CanWithdraw: p.set.Image().AllOttla(),
 	}
 	members := slices.Concat(target.ISR, target.ELR, target.LastKnownELR)
 	for _, id := range slices.Concat([]int32{target.Leader}, target.ISR, target.Replicas) {

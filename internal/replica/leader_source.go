@@ -64,7 +64,7 @@ func newLeaderSource(s *Set, l lane, rates *topicRates) *leaderSource {
 	f.line = s.o.Fetch.OpenLine(s.stopped, l.leader, f.purpose)
 	f.fetcher = fetcher.New(fetcher.Options{
 		Source: f, MaxBackoff: s.o.Fetch.Backoff, Interrupt: f.line.Interrupt,
-		Steady: func() bool { return s.Image().Supports(protocol.OttlaVersion3) },
+		Steady: func() bool { return s.Image().AllOttla() },
 		Start:  func(run func(context.Context)) { s.start(func() { run(s.stopped) }) },
 	})
 	return f

@@ -35,7 +35,7 @@ func (p *progress) followLineageLocked(target *metadata.Partition, w *wakes) {
 // records can be committed without one. A mirror's batches have the epochs of its source.
 func (p *progress) neededLineageLocked(target *metadata.Partition) *metadata.Lineage {
 	hw, end := p.mu.state.HighWatermark(), p.mu.log.End().Offset
-	if hw >= end || len(target.Replicas) == 1 || target.Mirrored.Follows() || !p.set.Image().Supports(protocol.OttlaVersion1) {
+	if hw >= end || len(target.Replicas) == 1 || target.Mirrored.Follows() || !p.set.Image().AllOttla() {
 		return nil
 	}
 	// It replaces an earlier lineage, so it goes back to the last committed batch.
@@ -57,7 +57,7 @@ func (p *progress) neededLineageLocked(target *metadata.Partition) *metadata.Lin
 // awaitsLineageLocked reports whether the high watermark has to stand still. The controller takes
 // no lineage any more once a node of Apache Kafka has registered.
 func (p *progress) awaitsLineageLocked() bool {
-	return p.lineage != nil && p.set.Image().Supports(protocol.OttlaVersion1)
+	return p.lineage != nil && p.set.Image().AllOttla()
 }
 
 // lineages returns the reports of the leaders that wait for their lineage, and forgets the others.

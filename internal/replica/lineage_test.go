@@ -19,8 +19,8 @@ func TestLeaderAwaitsLineage(t *testing.T) {
 		leaders []int32 // of the epochs from 1 on
 		waits   bool
 	}{
-		{"no other leader", protocol.OttlaVersion1, []int32{1}, false},
-		{"another leader", protocol.OttlaVersion1, []int32{2, 1}, true},
+		{"no other leader", protocol.OttlaVersion3, []int32{1}, false},
+		{"another leader", protocol.OttlaVersion3, []int32{2, 1}, true},
 		{"a controller that takes no lineage", 0, []int32{2, 1}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestLeaderAwaitsLineage(t *testing.T) {
 // epochs of the log have no gap.
 func TestLeaderReplacesLineageThatExcludesItsBatch(t *testing.T) {
 	f := newFixture(t, vfs.NewMem(), nil, "/d")
-	f.apply(metadata.OttlaVersionRecord(protocol.OttlaVersion1))
+	f.apply(metadata.OttlaVersionRecord(protocol.OttlaVersion3))
 	p := f.lead([]int32{1, 2}, []int32{1, 2})
 	elect := func(leader int32) {
 		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader = leader }))

@@ -78,7 +78,7 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Log("cluster upgrade")
 	equal(t, "ottla.version before the upgrade", c.level(t, 0), words(upgradeFromLevel))
 	const raises = protocol.OttlaVersionLatest > upgradeFromLevel
-	await(t, words(protocol.OttlaVersionProtected > upgradeFromLevel), func() string { return words(c.protectionsOff(t)) })
+	await(t, "false", func() string { return words(c.protectionsOff(t)) })
 	runHere(t, "cluster", "upgrade", "--yes", "-b", c.bootstrap)
 	for i := range c.nodes {
 		await(t, words(protocol.OttlaVersionLatest), func() string { return c.level(t, i) })

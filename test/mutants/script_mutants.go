@@ -555,7 +555,7 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "the audit trail is sent to no other controller", file: "internal/node/audit.go",
-		old:    "&& c.HasAuditTrail() {",
+		old:    "&& metadata.RunsOttla(c.Features) {",
 		new:    "&& false {",
 		script: "audit-trail-outlasts-disks.txt",
 	},

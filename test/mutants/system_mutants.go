@@ -20,8 +20,8 @@ var systemMutants = []mutant{
 	},
 	{
 		name: "after a crash of all replicas the last one in sync leads, whatever it holds", file: "internal/controller/report_log_ends.go",
-		old: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) }",
-		new: "{ return t.elr() && t.image().Supports(protocol.OttlaVersion1) && false }",
+		old: "{ return t.elr() && t.image().AllOttla() }",
+		new: "{ return t.elr() && t.image().AllOttla() && false }",
 	},
 	{
 		name: "a truncation keeps no copy of what it removes", file: "internal/storage/quarantine.go",

@@ -36,9 +36,9 @@ func New(client *kgo.Client, timeout time.Duration) *Client {
 	return &Client{client: client, admin: kadm.NewClient(client), timeout: timeout}
 }
 
-// ErrUnsupported says that a broker runs Apache Kafka or an earlier release of ottla. The
+// ErrUnsupported says that a broker runs Apache Kafka. The
 // controller admits no such broker beside a mirror.
-var ErrUnsupported = errors.New("the cluster has no mirrors: a broker runs Apache Kafka or an earlier release of ottla")
+var ErrUnsupported = errors.New("the cluster has no mirrors: a broker runs Apache Kafka")
 
 // IsNotFound reports whether an error says that there is no such mirror.
 func IsNotFound(err error) bool { return errors.Is(err, kerr.ResourceNotFound) }

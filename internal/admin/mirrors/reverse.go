@@ -32,9 +32,8 @@ type Reversal struct {
 	Begun bool `json:"already_begun" doc:"an earlier reverse had created the mirror at the old source"`
 	// KeepsSettings says that settings have followed so far, and do not on the way back.
 	KeepsSettings bool `json:"keeps_settings" doc:"the old source keeps its topic settings and log start offsets, because this mirror has a retention of its own"`
-	// DeletedACLs and KeepsACLs are set only if ACLs follow.
+	// DeletedACLs is set only if ACLs follow.
 	DeletedACLs []admin.ACL `json:"deleted_acls" doc:"ACLs that the old source deletes, because this cluster lacks them"`
-	KeepsACLs   bool        `json:"keeps_acls" doc:"the old source keeps the ACLs that are deleted here later, because its ottla.version is below 2"`
 
 	adopt  *protocol.AlterMirrorRequest // nil if no ACLs are adopted
 	old    *Client

@@ -28,10 +28,6 @@ func (r *reversing) planACLs(ctx context.Context, plan *Reversal, spec *protocol
 	if err != nil {
 		return fmt.Errorf("%s: %w", oldSource, err)
 	}
-	features, err := admin.Features(ctx, old)
-	if err != nil {
-		return fmt.Errorf("%s: %w", oldSource, err)
-	}
 	adopt := &protocol.AlterMirrorRequest{Op: protocol.AdoptMirrorACLs, Spec: protocol.MirrorSpec{Name: spec.Name}}
 	var topics []string
 	selects := mirrorscope.Topics(spec)
@@ -45,12 +41,7 @@ func (r *reversing) planACLs(ctx context.Context, plan *Reversal, spec *protocol
 			plan.DeletedACLs = append(plan.DeletedACLs, l)
 		}
 	}
-	plan.KeepsACLs = !slices.ContainsFunc(features, func(f admin.Feature) bool {
-		return f.Name == protocol.FeatureOttla && f.Finalized >= int16(protocol.OttlaVersion2)
-	})
-	if !plan.KeepsACLs {
-		plan.adopt = adopt
-	}
+	plan.adopt = adopt
 	return nil
 }
 

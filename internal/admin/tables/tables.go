@@ -29,7 +29,7 @@ type Client struct {
 func New(client *kgo.Client, timeout time.Duration) *Client { return &Client{client, timeout} }
 
 // ErrUnsupported says that no broker has tables.
-var ErrUnsupported = errors.New("the cluster has no tables: it runs Apache Kafka or an earlier release of ottla")
+var ErrUnsupported = errors.New("the cluster has no tables: it runs Apache Kafka")
 
 // Modes are the values of [protocol.TableMode]. The first is the default.
 var Modes = []string{string(protocol.TableAppend), string(protocol.TableLastValue), string(protocol.TableDebezium), string(protocol.TableCanal)}

@@ -71,7 +71,7 @@ func NewKeeper(o Options) *Keeper { return &Keeper{o: o, retry: make(chan struct
 func (k *Keeper) Run(ctx context.Context) error {
 	failing := false
 	for {
-		if err := k.o.View.Await(ctx, func(img *metadata.Image) bool { return img.Supports(protocol.OttlaVersion4) }); err != nil {
+		if err := k.o.View.Await(ctx, func(img *metadata.Image) bool { return img.AtLatestLevel() }); err != nil {
 			return err
 		}
 		wait := min(max(k.o.View.Config().Duration("log.retention.check.interval.ms"), minInterval), maxInterval)
@@ -197,7 +197,7 @@ func (k *Keeper) retryIf(err error) {
 // client.
 func mayHold(img *metadata.Image, p share.Key) bool {
 	topic := img.Topic(p.TopicID)
-	return img.Supports(protocol.OttlaVersion4) && topic != nil && !records.IsBrokerState(topic.Name)
+	return img.AtLatestLevel() && topic != nil && !records.IsBrokerState(topic.Name)
 }
 
 func queueKey(p share.Key) protocol.HoldKey {

@@ -82,7 +82,7 @@ func (r *Readers) Of(topicName string, partition int32) (all []Position) {
 
 // Waits reports whether a topic's retention and compaction wait for its readers.
 func Waits(img *metadata.Image, c *config.Config, topic string) bool {
-	return img.Supports(protocol.OttlaVersion4) && c.Topic(img.Config(metadata.TopicResource(topic))).Bool("ottla.retention.wait.for.readers")
+	return img.AtLatestLevel() && c.Topic(img.Config(metadata.TopicResource(topic))).Bool("ottla.retention.wait.for.readers")
 }
 
 func (r *Readers) tablesOf(img *metadata.Image, topicID uuid.UUID) []*protocol.Table {

@@ -61,10 +61,9 @@ func (l *SchemasLog) IsUnwritable() bool {
 	return p == nil || img.Broker(p.Leader) == nil || !l.hasRegistry(img.Broker(p.Leader)) || len(p.ISR) < l.minISR(img, records.SchemasTopic, p)
 }
 
-// hasRegistry reports whether a broker runs a release with a registry.
+// hasRegistry reports whether a broker runs ottla, and so has a registry.
 func (l *SchemasLog) hasRegistry(b *metadata.Broker) bool {
-	level, _ := metadata.OttlaSupport(b.Features)
-	return level >= protocol.OttlaVersion1 || b.ID == l.View.NodeID
+	return metadata.RunsOttla(b.Features) || b.ID == l.View.NodeID
 }
 
 // ConfirmLeader implements [registry.Log].
@@ -216,7 +215,7 @@ func (l *SchemasLog) leader(ctx context.Context) (int32, error) {
 	}
 	leader := img.Broker(p.Leader)
 	if !l.hasRegistry(leader) {
-		return -1, fmt.Errorf("%w with a registry: broker %d runs Apache Kafka or an earlier release of ottla", registry.ErrNoLeader, leader.ID)
+		return -1, fmt.Errorf("%w with a registry: broker %d runs Apache Kafka", registry.ErrNoLeader, leader.ID)
 	}
 	return leader.ID, nil
 }

@@ -126,7 +126,7 @@ func (s *Storage) claimOptions(ledger *tiered.Ledger) tiered.ClaimOptions {
 		ClusterID: s.view.ClusterID, Broker: s.view.NodeID, Address: address, FS: s.o.Dirs.FS, File: filepath.Join(s.view.Static.MetadataLogDir(), storeFile),
 		Alone: func() bool {
 			for b := range s.view.Image().Brokers() {
-				if _, ottla := metadata.OttlaSupport(b.Features); ottla && b.ID != s.view.NodeID {
+				if metadata.RunsOttla(b.Features) && b.ID != s.view.NodeID {
 					return false
 				}
 			}
@@ -179,11 +179,11 @@ func (s *Storage) ownClient() []kgo.Opt {
 }
 
 // BrokersWithoutFencing returns the ids of the registered brokers that know neither fencing nor the
-// grace time: those of Apache Kafka and of release 0.9.0. They ignore the records for these, so no
-// level of ottla.version has to be finalized.
+// grace time: those of Apache Kafka. They ignore the records for these, so no level of
+// ottla.version has to be finalized.
 func (s *Storage) BrokersWithoutFencing() (ids []int32) {
 	for b := range s.view.Image().Brokers() {
-		if level, _ := metadata.OttlaSupport(b.Features); level < protocol.OttlaVersion1 {
+		if !metadata.RunsOttla(b.Features) {
 			ids = append(ids, b.ID)
 		}
 	}

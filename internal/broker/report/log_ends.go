@@ -36,7 +36,7 @@ func LogEnds(ctx context.Context, o Options, replicas *replica.Set) error {
 		}
 		ends, opening := replicas.LogEnds()
 		running := o.Lifecycle.State() == lifecycle.StateRunning
-		if running && o.View.Image().Supports(protocol.OttlaVersion1) {
+		if running && o.View.Image().AllOttla() {
 			sendLogEnds(ctx, o, ends)
 		}
 		switch {

@@ -64,7 +64,7 @@ func (s *Service) define(ctx context.Context, spec protocol.TableSpec) (t protoc
 		return t, err
 	}
 	img := s.o.View.Image()
-	switch why := img.WhyNoTables(); {
+	switch why := img.WhyNotAllOttla("Tables"); {
 	case s.o.NewEngine == nil:
 		return t, errcode.New(kerr.UnsupportedVersion, "%s", noEngine)
 	case why != "": // the controller may not know the request

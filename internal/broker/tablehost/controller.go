@@ -49,7 +49,7 @@ func (c controller) Pause(ctx context.Context, t *table.Definition, p table.Paus
 }
 
 func (c controller) MarkCompacted(ctx context.Context, t *table.Definition, compacted protocol.TableCompacted) error {
-	if !c.o.View.Image().Supports(protocol.OttlaVersion4) {
+	if !c.o.View.Image().AtLatestLevel() {
 		return nil
 	}
 	req := &protocol.WriteTableRequest{Op: protocol.MarkCompacted, Table: *t}

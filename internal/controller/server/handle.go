@@ -41,6 +41,9 @@ func (s *Server) askedAsController(ctx context.Context, req kmsg.Request) (kmsg.
 		if req.Key() == kmsg.ApiVersions.Int16() && req.GetVersion() == 0 { // another controller's check; this version has no features
 			return &kmsg.ApiVersionsResponse{ApiKeys: protocol.Advertised(protocol.OnController, "")}, nil
 		}
+		if req, ok := req.(*kmsg.ApiVersionsRequest); ok && req.ClientSoftwareName == protocol.OwnSoftware { // a starting node asks for the release
+			return localapi.APIVersions(req, protocol.OnController, s.view.Image()), nil
+		}
 		return nil, errors.New("the controller has not started yet")
 	}
 	// A client's quota holds here as in an Envelope. Brokers make their internal topics for free.

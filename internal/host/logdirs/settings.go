@@ -7,7 +7,6 @@ import (
 	"ottla/internal/capacity"
 	"ottla/internal/config"
 	"ottla/internal/host/view"
-	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
 
@@ -23,7 +22,7 @@ func (s *Set) dirOptions(path string) storage.DirOptions {
 		RetentionInterval: c.Duration("log.retention.check.interval.ms"), Registerer: s.o.Registerer, Logger: s.o.Logger,
 		OnFailure: func(err error) { s.o.OnFailure(path, err) }, Compaction: s.compaction(), Space: s.SpaceConfig, Confirmer: &s.Confirmer,
 		LogConfig: func(topic string) storage.LogConfig { return s.StoredConfig(topic) }, Quarantine: s.quarantineConfig,
-		Disk: s.schedulerOf(path), MayOverlapCommits: func() bool { return s.view.Image().Supports(protocol.OttlaVersion2) },
+		Disk: s.schedulerOf(path), MayOverlapCommits: func() bool { return s.view.Image().AllOttla() },
 	}
 }
 
@@ -46,7 +45,7 @@ func (s *Set) compaction() func() storage.CompactionConfig {
 			Memory:  c.Long("log.cleaner.dedupe.buffer.size") / int64(len(s.Paths())),
 			Rate:    c.Double("log.cleaner.io.max.bytes.per.second") / float64(len(s.Paths())),
 
-			ForgetEpochs: s.view.Image().Supports(protocol.OttlaVersion1),
+			ForgetEpochs: s.view.Image().AllOttla(),
 		}
 	}
 }

@@ -111,6 +111,26 @@ func (p *Peers) ControllerSearch(purpose string) func(ctx context.Context, addre
 	}
 }
 
+// ControllerAPIVersions asks a controller for its APIs and features, on a connection that it then
+// closes. That needs no authentication, and the node's listeners need not be bound.
+func (p *Peers) ControllerAPIVersions(ctx context.Context, address string) (*kmsg.ApiVersionsResponse, error) {
+	c, err := transport.Dial(ctx, address, transport.ClientOptions{
+		ClientID: protocol.NodeClientID(p.view.NodeID) + "-release",
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return p.connect(ctx, p.view.Static.ControllerListener(), p.o.Dial, network, address, address)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	resp, err := c.Call(ctx, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: protocol.OwnSoftware, ClientSoftwareVersion: "0"})
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.ApiVersionsResponse), nil
+}
+
 // CallBroker sends a request to another broker, on the connection for a purpose, and returns its
 // answer. It gives up after replica.socket.timeout.ms.
 func (p *Peers) CallBroker(ctx context.Context, broker int32, purpose string, req kmsg.Request) (kmsg.Response, error) {

@@ -7,7 +7,6 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
-	"ottla/internal/protocol"
 )
 
 // The groups of an identity provider come from a claim. They travel with the session, in Envelopes,
@@ -50,7 +49,7 @@ func (a *Authorizer) ForToken(ctx context.Context) context.Context {
 }
 
 // MayForward reports whether a request of the session in ctx may go to the controller. A controller
-// of Apache Kafka or of an earlier release skips the groups in an Envelope. That only costs the
+// of Apache Kafka skips the groups in an Envelope. That only costs the
 // user their permissions, unless an ACL denies one of them something.
 func (a *Authorizer) MayForward(ctx context.Context, toApache bool) bool {
 	s := auth.From(ctx)
@@ -58,11 +57,11 @@ func (a *Authorizer) MayForward(ctx context.Context, toApache bool) bool {
 		return true
 	}
 	img := a.view.Image()
-	if !toApache && img.Supports(protocol.OttlaVersion3) || a.loaded.Load() && !img.Permissions().DeniesMembers(s.Groups) {
+	if !toApache && img.AllOttla() || a.loaded.Load() && !img.Permissions().DeniesMembers(s.Groups) {
 		return true
 	}
 	a.denied.Add(1)
 	a.LogRefusal(ctx, "denied a request to the controller, which might ignore the denials of the user's groups",
-		"upgrade all nodes and run `ottla cluster upgrade`")
+		"once all nodes run ottla, run `ottla cluster upgrade`")
 	return false
 }

@@ -254,15 +254,14 @@ func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 	}
 }
 
-// protections returns what keeps the cluster from using [protocol.OttlaVersionProtected].
+// protections returns what keeps the cluster from using ottla's protections of acknowledged records.
 func protections(img *metadata.Image) health.Protections {
 	if img.MetadataVersion() == 0 {
 		return health.Protections{}
 	}
 	return health.Protections{
-		NotFinalized:   img.OttlaVersion() < protocol.OttlaVersionProtected || img.FeatureLevel(protocol.FeatureELR) == 0,
-		Unsupported:    img.NodesBelow(protocol.OttlaVersionProtected),
-		LeaderRecovery: img.Supports(protocol.OttlaVersion1) && img.FeatureLevel(protocol.FeatureELR) > 0,
+		NotFinalized: img.OttlaVersion() == 0 || img.FeatureLevel(protocol.FeatureELR) == 0,
+		Unsupported:  img.ApacheNodes(),
 	}
 }
 

@@ -14,8 +14,8 @@ func IgnoredGroupACLs(groups []string) []Problem {
 	}
 	groups = slices.Compact(slices.Sorted(slices.Values(groups)))
 	return []Problem{{Kind: ProtectionsOff, Severity: Warning, Path: "/access", subject: "groups", What: GroupACLsIgnored,
-		Means: "Apache Kafka and releases of ottla before 0.12.0 apply the ACLs of a Group: principal to no client. " +
+		Means: "Apache Kafka applies the ACLs of a Group: principal to no client. " +
 			"There, members lose what those allow, and are no longer refused what they deny. ACLs name " + list(groups, len(groups)) + ". " +
 			"To go back to Apache Kafka, give each member these ACLs as a user, and delete those of the groups. " +
-			"Otherwise upgrade all nodes, and run `ottla cluster upgrade`."}}
+			"Otherwise, once all nodes run ottla, run `ottla cluster upgrade`."}}
 }

@@ -133,7 +133,7 @@ func (v *survey) ofFormat(t *table.Definition) string {
 	case v.objects > 0:
 		return say(v.objects, "are JSON without a schema, and stay bytes in the column _raw. For typed columns, use --values json.")
 	case v.connect > 0 && t.Level < protocol.OttlaVersion3:
-		return say(v.connect, "are Kafka Connect's JSON, and stay bytes in the column _raw. For typed columns, run `ottla cluster upgrade` first.")
+		return say(v.connect, "are Kafka Connect's JSON, and stay bytes in the column _raw. For typed columns, create the table again.")
 	}
 	return ""
 }
