@@ -69,8 +69,8 @@ cross: ## builds the product for macOS and Windows, and vets the packages that d
 		go vet $(UNOPTIMIZED) $(BY_SYSTEM); \
 	done
 
-upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again; 0.9.0 opens directories of this code
-	go test -count=1 -tags slow,upgrade -timeout 20m -v -run 'TestRollingUpgrade|AfterDowngrade' ./test/acceptance
+upgrade: ## a cluster of the last release, built from the history of git, goes to this code node by node under load, back, and forward again
+	go test -count=1 -tags slow,upgrade -timeout 20m -v -run TestRollingUpgrade ./test/acceptance
 
 round-trip: ## one log directory goes from ottla to Apache Kafka and back, twice. It is a test of interop, and installs only Java and Kafka
 	go -C test/e2e test -count=1 -tags interop -timeout 20m -v -run '^TestExchange$$/ottla_first' ./interop -java-only

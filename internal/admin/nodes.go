@@ -15,7 +15,7 @@ import (
 )
 
 // describeNode asks a broker about its process. It returns nil and no error only if the broker
-// says that it lacks the API, as those of ottla 0.9.0 and of Apache Kafka do.
+// says that it lacks the API, as those of Apache Kafka do.
 func (c *Cluster) describeNode(ctx context.Context, id int32) (*protocol.DescribeNodeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
@@ -72,7 +72,7 @@ func (c *Cluster) addProcesses(ctx context.Context, rows []Broker) {
 }
 
 // BrokerIncarnation returns the id that a broker's process chose when it started. The id is zero if
-// the broker's release does not report it. A broker that does not respond is an error.
+// the broker runs Apache Kafka. A broker that does not respond is an error.
 func (c *Cluster) BrokerIncarnation(ctx context.Context, id int32) (uuid.UUID, error) {
 	resp, err := c.describeNode(ctx, id)
 	if resp == nil {
@@ -82,7 +82,7 @@ func (c *Cluster) BrokerIncarnation(ctx context.Context, id int32) (uuid.UUID, e
 }
 
 // ControllerIncarnation returns the incarnation with which a controller registered last. The id is
-// zero if the controller's release, or that of all brokers, does not report it.
+// zero if the controller has not registered, or if it or all brokers run Apache Kafka.
 func (c *Cluster) ControllerIncarnation(ctx context.Context, id int32) (uuid.UUID, error) {
 	brokers, err := c.admin.ListBrokers(ctx)
 	if err != nil {

@@ -23,7 +23,7 @@ type RestartedNode struct {
 	Millis int64  `json:"took_ms" doc:"until the cluster was healthy again"`
 	DryRun bool   `json:"dry_run,omitempty"`
 
-	VerifiedBy string `json:"verified_by,omitempty" doc:"incarnation: the node is a new process; connection: it reports no incarnation, and a connection to it closed; nothing: it reports none, and cannot be reached from here"`
+	VerifiedBy string `json:"verified_by,omitempty" doc:"always incarnation: the node is a new process"`
 
 	Host   string `json:"-"` // of a broker's client listener, or else of the controller listener
 	Port   int32  `json:"-"`
@@ -142,17 +142,16 @@ func Restart(ctx context.Context, c *Cluster, plan RestartPlan, opts RestartOpti
 // restartNode restarts one node after those that are done, waits until the cluster is healthy, and
 // fills in the result.
 func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, done []RestartedNode, opts RestartOptions) error {
-	check, err := beginRestartCheck(ctx, c, n)
+	before, err := incarnation(ctx, c, n)
 	if err != nil {
 		return fmt.Errorf("before the restart of node %d: %w", n.ID, err)
 	}
-	defer check.close()
 	began := time.Now()
 	if err := opts.RestartNode(ctx, *n); err != nil {
 		return fmt.Errorf("restart node %d: %w", n.ID, err)
 	}
-	n.VerifiedBy, err = check.await(ctx, done, opts.Timeout)
-	n.Millis = time.Since(began).Milliseconds()
+	err = awaitRestart(ctx, c, n, before, done, opts.Timeout)
+	n.VerifiedBy, n.Millis = "incarnation", time.Since(began).Milliseconds()
 	switch {
 	case errors.Is(err, errSameProcess):
 		return &RestartError{fmt.Sprintf("node %d did not restart: %s", n.ID, err)}

@@ -14,7 +14,7 @@ import (
 
 func (a *app) cluster() *cobra.Command {
 	return group("cluster", "Cluster: status, health, check, usage, features, restart, upgrade; start and stop a local cluster.",
-		a.clusterStatus(), a.clusterHealth(), a.clusterCheck(), a.clusterUsage(), a.clusterQuorum(), a.clusterFeatures(), a.clusterUpgrade(), a.clusterRestart(), a.clusterStart(), a.clusterStop())
+		a.clusterStatus(), a.clusterHealth(), a.clusterCheck(), a.clusterUsage(), a.clusterFeatures(), a.clusterUpgrade(), a.clusterRestart(), a.clusterStart(), a.clusterStop())
 }
 
 func (a *app) clusterStatus() *cobra.Command {

@@ -21,9 +21,6 @@ func restartedLine(n admin.RestartedNode) (name, line string) {
 	if n.DryRun {
 		return number(n.ID), fmt.Sprintf("would restart node %d on %s", n.ID, n.Host)
 	}
-	if n.VerifiedBy == admin.ByNothing {
-		return number(n.ID), fmt.Sprintf("ran the command for node %d, but cannot verify the restart: the node reports no incarnation, and cannot be reached from here", n.ID)
-	}
 	return number(n.ID), fmt.Sprintf("restarted node %d in %s", n.ID, time.Duration(n.Millis)*time.Millisecond)
 }
 

@@ -77,7 +77,6 @@ var tableRemedies = map[protocol.TableRemedy]string{
 	protocol.AcceptGap:        "continue without the records or tombstones that were deleted unread",
 	protocol.AcceptDivergence: "keep the rows of records that the topic has lost, and continue",
 	protocol.AcceptRollback:   "write the records after the table's current snapshot again",
-	protocol.AcceptPartitions: "read the new partitions of a table that release 0.11.0 has paused",
 	protocol.SkipRecord:       "skip the record that cannot be applied, or accept rows that differ from the source",
 }
 

@@ -170,7 +170,7 @@ func TestTopicCopyPermissions(t *testing.T) {
 	n.expect("", "topic create a", cli.ExitDone)
 	n.expect("v\n", "produce a", cli.ExitDone)
 	n.expect("secret\n", "user create alice --password-stdin", cli.ExitDone)
-	for _, acl := range []string{"read,describe-configs --topic a", "read,describe-configs,create,write --topic b", "read --group ottla-copy-b"} {
+	for _, acl := range []string{"read,describe-configs --topic a", "read,describe-configs,create,write --topic b", "read --group b.ottla-copy"} {
 		n.expect("", "acl create --allow-principal alice --operation "+acl, cli.ExitDone)
 	}
 	alice := n.as("alice", "secret")

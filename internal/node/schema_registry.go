@@ -68,8 +68,7 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 	}
 	b.SchemasAPI = rest.New(rest.Options{
 		Registry: b.Schemas, Authorize: n.authorizer.Allows, Audit: n.Audit(), RegisterOperation: register, ClusterID: n.view.ClusterID, Release: n.view.Release,
-		HasTopic:        func(name string) bool { return n.view.Image().TopicByName(name) != nil },
-		MayStoreLenient: func() bool { return n.view.Image().AllOttla() },
+		HasTopic: func(name string) bool { return n.view.Image().TopicByName(name) != nil },
 	})
 	server := &http.Server{
 		Handler: unlessRebound(n.registryNames(address), authenticated(users, n.Audit(), b.SchemasAPI)), MaxHeaderBytes: registryHeaderBytes, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),

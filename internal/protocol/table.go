@@ -169,7 +169,7 @@ const (
 	TableDiverged          TableCause = "diverged"           // the log has lost records that the table has
 	TableRolledBack        TableCause = "rolled_back"        // to an earlier snapshot
 	TableBadRecord         TableCause = "bad_record"         // a change cannot be applied
-	TablePartitionsChanged TableCause = "partitions_changed" // only by release 0.11.0
+	TablePartitionsChanged TableCause = "partitions_changed" // only stored by older releases
 	TableNoSpace           TableCause = "no_space"           // the rest of the disk is left to the logs
 	TableTopicDeleted      TableCause = "topic_deleted"      // and perhaps created again
 	TableForeign           TableCause = "foreign"            // the catalog's table is another, or was dropped
@@ -186,7 +186,6 @@ const (
 	AcceptDivergence TableRemedy = "accept-divergence" // keep the rows, and continue where the logs differ
 	AcceptRollback   TableRemedy = "accept-rollback"   // continue at the offsets of the current snapshot
 	SkipRecord       TableRemedy = "skip-record"       // continue behind that one record
-	AcceptPartitions TableRemedy = "accept-partitions" // read the new partitions too
 )
 
 // Remedy returns the remedy that answers a cause; empty if there is none.
@@ -200,8 +199,6 @@ func (c TableCause) Remedy() TableRemedy {
 		return AcceptRollback
 	case TableBadRecord:
 		return SkipRecord
-	case TablePartitionsChanged:
-		return AcceptPartitions
 	}
 	return ""
 }

@@ -33,7 +33,7 @@ func (t *Table) pauseAdvice() string {
 	accept := t.command("resume", "--"+string(t.Pause.Cause.Remedy()))
 	const inexact = ", and the table then says that it is inexact. "
 	switch t.Pause.Cause {
-	case TableByUser:
+	case TableByUser, TablePartitionsChanged:
 		return resume + " continues."
 	case TableGap:
 		return accept + " continues without the deleted records" + inexact + t.equalAdvice()
@@ -45,8 +45,6 @@ func (t *Table) pauseAdvice() string {
 		return accept + " writes the records after that snapshot again."
 	case TableBadRecord:
 		return accept + " continues without what cannot be applied" + inexact + t.badRecordAdvice()
-	case TablePartitionsChanged:
-		return accept + " continues."
 	case TableNoSpace:
 		return "Free space on that disk, or lower ottla.table.disk.reserve.bytes. Then run " + resume + "."
 	case TableTopicDeleted:

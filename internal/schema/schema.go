@@ -31,9 +31,6 @@ type Source struct {
 	// data is required. Registries hold many Avro schemas with invalid defaults or names, which
 	// earlier versions of Avro did not check, and Protobuf schemas that protoc refuses.
 	Stored bool
-	// StrictProtobuf refuses the Protobuf texts of Confluent's that protoc refuses, even if they
-	// are stored. Release 0.10.0 parses so.
-	StrictProtobuf bool
 }
 
 // An Import is a referenced schema. Name is how others refer to it: the full name of a type in

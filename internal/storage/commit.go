@@ -160,11 +160,10 @@ func (d *Dir) HasFastDisk() bool { return d.disk.IsFast() }
 
 // depth returns how many commits of a lane may overlap.
 func (c *committer) depth(lane *commitLane) int {
-	depth, j := c.d.disk.CommitDepth(lane.class), c.journal.Load()
-	if depth > 1 && j != nil && (j.Overlaps() || c.d.o.MayOverlapCommits() && j.AllowOverlap() == nil) {
-		return depth
+	if c.journal.Load() == nil {
+		return 1
 	}
-	return 1
+	return c.d.disk.CommitDepth(lane.class)
 }
 
 // commit makes the due logs of a lane durable, and returns their group.

@@ -79,9 +79,6 @@ type DirOptions struct {
 	// Disk is the scheduler of the directory's disk, which other directories may share; nil makes
 	// one of the Dir's own.
 	Disk *iosched.Scheduler
-	// MayOverlapCommits reports whether the journal may take the format of overlapping commits,
-	// which release 0.10.0 refuses; nil: it may.
-	MayOverlapCommits func() bool
 	// Segments are the node's open segments, which all its directories share; nil makes some of the
 	// Dir's own.
 	Segments   *segment.Cache
@@ -104,9 +101,6 @@ func (o *DirOptions) defaults() {
 	}
 	if o.Disk == nil {
 		o.Disk = iosched.New()
-	}
-	if o.MayOverlapCommits == nil {
-		o.MayOverlapCommits = func() bool { return true }
 	}
 	o.FS = o.Segments.FS(cmp.Or(o.FS, vfs.OS))
 	o.RecoveryThreads = cmp.Or(o.RecoveryThreads, min(runtime.GOMAXPROCS(0), runtime.NumCPU()))

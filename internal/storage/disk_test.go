@@ -44,27 +44,25 @@ func awaitDurable(t *testing.T, l *Log) time.Duration {
 	return time.Since(began)
 }
 
-// An append that arrives during a commit waits for one sync, unless the journal has to keep the
-// format of release 0.10.0.
+// An append that arrives during a commit waits for one sync.
 func TestAcknowledgementWaitsForOneSync(t *testing.T) {
-	for overlap, want := range map[bool]time.Duration{true: time.Millisecond, false: 1900 * time.Microsecond} {
-		synctest.Test(t, func(t *testing.T) {
-			fsys := newMem(t)
-			d := loaded(t, DirOptions{FS: fsys, Path: "/data", MayOverlapCommits: func() bool { return overlap }})
-			defer kill(t, d)
-			l := created(t, d, "t", topicID, DefaultLogConfig())
-			withLatency(fsys, nil)
-			for range 3 { // the scheduler learns the latency, and the journal grows
-				awaitDurable(t, l)
-				time.Sleep(10 * time.Millisecond)
-			}
-			l.SyncTo(mustAppend(t, l, 1, 10, 1).End.Offset)
-			time.Sleep(100 * time.Microsecond)
-			if took := awaitDurable(t, l); took < want || took > want+20*time.Microsecond {
-				t.Errorf("overlap %v: the second append is durable after %v, want %v", overlap, took, want)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const want = time.Millisecond
+		fsys := newMem(t)
+		d := loaded(t, DirOptions{FS: fsys, Path: "/data"})
+		defer kill(t, d)
+		l := created(t, d, "t", topicID, DefaultLogConfig())
+		withLatency(fsys, nil)
+		for range 3 { // the scheduler learns the latency, and the journal grows
+			awaitDurable(t, l)
+			time.Sleep(10 * time.Millisecond)
+		}
+		l.SyncTo(mustAppend(t, l, 1, 10, 1).End.Offset)
+		time.Sleep(100 * time.Microsecond)
+		if took := awaitDurable(t, l); took < want || took > want+20*time.Microsecond {
+			t.Errorf("the second append is durable after %v, want %v", took, want)
+		}
+	})
 }
 
 // A checkpoint of a log does not hold up its commits.

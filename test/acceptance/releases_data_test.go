@@ -12,7 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/observe/health"
+	"ottla/internal/protocol"
+	"ottla/internal/protocol/handshake"
 	"ottla/test/testenv"
 )
 
@@ -190,7 +194,29 @@ func checkRelease(t *testing.T, r release) {
 func checkData(t *testing.T, r release, left string, restart bool) {
 	root := t.TempDir()
 	unpack(t, r.path(left+".tar.gz"), root)
-	checkContents(t, root, contentsOf(t, r), restart)
+	checkContents(t, root, contentsOf(t, r), restart, levelAfterStart(r))
+}
+
+// levelAfterStart returns ottla.version of a release's data once today's node serves it. The
+// controller has raised the levels 1 and 2 by then, and no other.
+func levelAfterStart(r release) protocol.OttlaVersion {
+	switch r.Version {
+	case "0.1.0", "0.9.0":
+		return 0
+	case "0.10.0", "0.11.0", "0.12.0":
+		return protocol.OttlaVersion3
+	}
+	return protocol.OttlaVersion4
+}
+
+// finalizedLevel returns the level of ottla.version as one node knows it.
+func finalizedLevel(t *testing.T, address string) string {
+	t.Helper()
+	w := dial(t, address)
+	defer w.conn.Close()
+	req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: protocol.OwnSoftware, ClientSoftwareVersion: "1"}
+	_, finalized := handshake.OttlaLevels(call[*kmsg.ApiVersionsResponse](w, req))
+	return words(finalized)
 }
 
 // TestUnreleasedData: the contents that no release has stored yet pass their checks on what today's
@@ -206,10 +232,10 @@ func TestUnreleasedData(t *testing.T) {
 	}
 	n := writeData(t, ottlaCommand, contents)
 	n.kill()
-	checkContents(t, n.root, contents, false)
+	checkContents(t, n.root, contents, false, protocol.OttlaVersionLatest)
 }
 
-func checkContents(t *testing.T, root string, contents []dataContent, restart bool) {
+func checkContents(t *testing.T, root string, contents []dataContent, restart bool, level protocol.OttlaVersion) {
 	// Producers and transactional ids have been idle since the release. They are expired by these
 	// settings from the first day, so that the test does not change with the date. The periodic
 	// removal of transactional ids does not run within the test.
@@ -222,6 +248,7 @@ func checkContents(t *testing.T, root string, contents []dataContent, restart bo
 	if n.greeting.NewCluster {
 		t.Fatal("the node has made a new cluster")
 	}
+	equal(t, "ottla.version", finalizedLevel(t, n.address), words(level))
 	for _, c := range contents {
 		if !t.Run(c.name, func(t *testing.T) { c.check(t, n) }) {
 			return // the others would mostly wait for their timeouts

@@ -29,7 +29,7 @@ import (
 // has a directory in testdata/releases, which TestRecordRelease writes from the release's commit:
 //
 //	release.json    the commit, and the contents of the data directories
-//	surface.txt     all that a program can rely on; see releases_surface_test.go
+//	surface.txt     all that a program can rely on; kept only for lastRelease
 //	stopped.tar.gz  a data directory and its object store, after the release's binary got SIGTERM
 //	killed.tar.gz   the same after SIGKILL; see releases_data_test.go
 //	NAME.tar.gz     the directories after a fault or a mirror; see releases_incidents_test.go

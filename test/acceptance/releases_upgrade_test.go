@@ -24,26 +24,17 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/records"
 	"ottla/test/testenv"
 )
 
-// upgradeFrom is the release that TestRollingUpgrade begins with: the last one. upgradeFromLevel is
-// its highest level of ottla.version, which may be today's too.
-const (
-	upgradeFrom                            = "0.12.0"
-	upgradeFromLevel protocol.OttlaVersion = 3
-)
-
-// beforeJournal is the last release that knows neither the journal nor snapshots of
-// __remote_log_metadata.
-const beforeJournal = "0.9.0"
+// upgradeFromLevel is the highest level of ottla.version of lastRelease, which may be today's too.
+const upgradeFromLevel protocol.OttlaVersion = 3
 
 // TestRollingUpgrade follows docs/howto/upgrade.md with a cluster of three under load: to today's
 // code, back to the release, to today's code again, and `ottla cluster upgrade`. It builds the
 // release from the history of git.
 func TestRollingUpgrade(t *testing.T) {
-	_, released := buildCommit(t, readRelease(t, upgradeFrom).Commit)
+	_, released := buildCommit(t, readRelease(t, lastRelease).Commit)
 	c := startRollingCluster(t, released)
 	load := startUpgradeLoad(t, c)
 	replace := func(i int, build program, end func(*process)) {
@@ -61,7 +52,7 @@ func TestRollingUpgrade(t *testing.T) {
 	replace(0, ottlaCommand, stop)
 	var raised any
 	_ = askJSON(t, c.bootstrap, &raised, "cluster", "upgrade", "--yes") // it may refuse, or find nothing to raise
-	equal(t, "ottla.version after an upgrade that came too early", c.level(t, 0), words(upgradeFromLevel))
+	equal(t, "ottla.version after an upgrade that came too early", finalizedLevel(t, c.nodes[0].address), words(upgradeFromLevel))
 	replace(1, ottlaCommand, stop)
 	replace(2, ottlaCommand, stop)
 
@@ -76,12 +67,12 @@ func TestRollingUpgrade(t *testing.T) {
 	replace(0, ottlaCommand, stop)
 
 	t.Log("cluster upgrade")
-	equal(t, "ottla.version before the upgrade", c.level(t, 0), words(upgradeFromLevel))
+	equal(t, "ottla.version before the upgrade", finalizedLevel(t, c.nodes[0].address), words(upgradeFromLevel))
 	const raises = protocol.OttlaVersionLatest > upgradeFromLevel
 	await(t, "false", func() string { return words(c.protectionsOff(t)) })
 	runHere(t, "cluster", "upgrade", "--yes", "-b", c.bootstrap)
 	for i := range c.nodes {
-		await(t, words(protocol.OttlaVersionLatest), func() string { return c.level(t, i) })
+		await(t, words(protocol.OttlaVersionLatest), func() string { return finalizedLevel(t, c.nodes[i].address) })
 	}
 	await(t, "false", func() string { return words(c.protectionsOff(t)) })
 
@@ -99,52 +90,6 @@ func TestRollingUpgrade(t *testing.T) {
 	load.finish(t)
 	await(t, "[]", func() string { return words(problems(t, c.bootstrap, health.Critical)) })
 	c.checkReplicas(t)
-}
-
-// TestJournalAfterDowngrade kills a node while its journal has records, and lets 0.9.0 use
-// the directory. The journal may be wrong for the segments then, so it must not be replayed.
-func TestJournalAfterDowngrade(t *testing.T) {
-	_, released := buildCommit(t, readRelease(t, beforeJournal).Commit)
-	root := t.TempDir()
-	for i, build := range []program{released, ottlaCommand, released} {
-		n := startDataNode(t, build, root, nil)
-		if i == 0 {
-			n.create(t, "t")
-		}
-		for _, key := range []string{"a", "b"} {
-			must(t, clientOf(t, n.address).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: fmt.Append(nil, key, i)}).FirstErr())
-		}
-		n.kill()
-	}
-	n := startDataNode(t, ottlaCommand, root, nil)
-	equal(t, "the records", n.readAll(t, "t", 5), "0:a0 1:b0 2:a1 3:b1 4:a2 5:b2")
-	kept, _ := filepath.Glob(filepath.Join(root, "data", "ottla-journal.*"))
-	equal(t, "quarantined journals", words(len(kept)), "1")
-}
-
-// TestTieredAfterDowngrade lets 0.9.0 start on a __remote_log_metadata that begins with a
-// snapshot. It must find the segments that only the snapshot names.
-func TestTieredAfterDowngrade(t *testing.T) {
-	_, released := buildCommit(t, readRelease(t, beforeJournal).Commit)
-	tiered := []dataContent{{settings: tieredSettings}}
-	n := writeData(t, released, []dataContent{{settings: tieredSettings, write: writeTiered}})
-	n.stop(t)
-
-	n = startDataNode(t, ottlaCommand, n.root, tiered, "log.retention.check.interval.ms=100", "ottla.remote.delete.delay.ms=0")
-	w := n.create(t, "expiring", "remote.storage.enable=true", "segment.ms=60000", "local.retention.bytes=1")
-	const segments = 80 // enough that their records make a snapshot due
-	produceHourly(w, "expiring", slices.Repeat([]string{"k=v"}, segments+1)...)
-	await(t, words(segments), func() string { return offsetsAt(w, "expiring", earliestLocalOffset) })
-	n.run(t, "topic", "trim", "expiring", "--offset", words(segments-1), "--yes")
-	await(t, "true", func() string { return words(offsetsAt(w, records.RemoteTopic, earliestOffset) != "0") })
-	n.stop(t)
-
-	for _, build := range []program{released, ottlaCommand} {
-		n = startDataNode(t, build, n.root, tiered)
-		checkTiered(t, n)
-		equal(t, "the trimmed topic", n.readAll(t, "expiring", segments), "79:k=v 80:k=v")
-		n.stop(t)
-	}
 }
 
 // A rollingCluster has three nodes in processes of their own, each broker and controller.
@@ -257,20 +202,6 @@ func (c *rollingCluster) checkDeletion(t *testing.T) {
 		return words(err, deleted.Error())
 	})
 	await(t, "2 2 2 <nil>", starts)
-}
-
-// level returns the level of ottla.version as one node knows it.
-func (c *rollingCluster) level(t *testing.T, i int) string {
-	t.Helper()
-	req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: protocol.OwnSoftware, ClientSoftwareVersion: "1"}
-	w := dial(t, c.nodes[i].address)
-	defer w.conn.Close()
-	for _, f := range call[*kmsg.ApiVersionsResponse](w, req).FinalizedFeatures {
-		if f.Name == protocol.FeatureOttla {
-			return words(f.MaxVersionLevel)
-		}
-	}
-	return "0"
 }
 
 // protectionsOff reports whether `ottla cluster health` says that protections are not on.

@@ -15,46 +15,31 @@ import (
 	"ottla/internal/base/topicpartition"
 )
 
-// checkpointGroups returns the groups, in the destination's cluster, whose offsets can hold the
-// checkpoints. They are deleted with the destination, and expire after offsets.retention.minutes.
+// checkpointGroup returns the group, in the destination's cluster, whose offsets hold the
+// checkpoints. They are deleted with the destination, and expire after offsets.retention.minutes. An
+// ACL on a prefix of the destination's name covers the group.
+func checkpointGroup(to string) string { return to + ".ottla-copy" }
+
+// fetchCheckpoints returns the offsets that hold the destination's checkpoints.
 //
-// An ACL on a prefix of the destination's name covers the first group. The second is that of
-// release 0.11.0, whose copies are continued, and whose ACLs still suffice.
-func checkpointGroups(to string) []string { return []string{to + ".ottla-copy", "ottla-copy-" + to} }
-
-// fetchCheckpoints returns the offsets of the group that has some for the destination, and has the
-// plan keep to that group. It fails if the user may describe no group.
+// Older releases have stored them in another group. That is read only until this run's first commit,
+// which has all partitions. A user who may not describe it has made no copy with it.
 func (p *Plan) fetchCheckpoints(ctx context.Context) (map[int32]kadm.OffsetResponse, error) {
-	var denials []error
-	for _, group := range p.groups {
+	fetch := func(group string) (map[int32]kadm.OffsetResponse, error) {
 		committed, err := admin.CommittedOffsets(ctx, kadm.NewClient(p.Destination), group, false, p.Patience)
-		switch {
-		case errors.Is(err, kerr.GroupAuthorizationFailed):
-			denials = append(denials, err)
-		case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
-			return nil, err
-		case len(committed[p.To]) > 0:
-			p.groups = []string{group}
-			return committed[p.To], nil
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return nil, nil
 		}
+		return committed[p.To], err
 	}
-	if len(denials) == len(p.groups) {
-		return nil, denials[0]
+	offsets, err := fetch(checkpointGroup(p.To))
+	if err != nil || len(offsets) > 0 {
+		return offsets, err
 	}
-	return nil, nil
-}
-
-// commitCheckpoints commits for the first group that the user may use, and has the plan keep to it.
-func (p *Plan) commitCheckpoints(ctx context.Context, offsets kadm.Offsets) (denial error) {
-	for _, group := range p.groups {
-		err := p.retry(ctx, func() error { return admin.New(p.Destination, p.Timeout).CommitOffsets(ctx, group, false, offsets) })
-		if !errors.Is(err, kerr.GroupAuthorizationFailed) {
-			p.groups = []string{group}
-			return err
-		}
-		denial = cmp.Or(denial, err)
+	if offsets, err = fetch("ottla-copy-" + p.To); errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return nil, nil
 	}
-	return denial
+	return offsets, err
 }
 
 // resume sets the partitions to where an earlier copy into the existing destination has come.

@@ -151,7 +151,9 @@ func (w *writer) commit(ctx context.Context, checkpoints map[int32]checkpoint) e
 	if len(offsets) == 0 {
 		return nil
 	}
-	return w.commitCheckpoints(ctx, offsets)
+	return w.retry(ctx, func() error {
+		return admin.New(w.Destination, w.Timeout).CommitOffsets(ctx, checkpointGroup(w.To), false, offsets)
+	})
 }
 
 // round commits the checkpoints of some pending records, and then writes those.

@@ -73,7 +73,6 @@ type Plan struct {
 	source     kadm.TopicDetail
 	settings   settings
 	partitions []*partition // by number
-	groups     []string     // that may get the checkpoints; one, once it has some
 
 	crossesClusters bool
 }
@@ -117,7 +116,7 @@ func (c *Copier) Plan(ctx context.Context) (*Plan, error) {
 		return nil, fmt.Errorf("topic %s has %d partitions and %s has %d, so records cannot keep theirs (choose another name, or see: ottla topic add-partitions --help)",
 			c.From, len(source.Partitions), c.To, len(destination.Partitions))
 	}
-	p := &Plan{Copier: c, source: source, groups: checkpointGroups(c.To), Result: Result{From: c.From, To: c.To, Partitions: len(source.Partitions), Created: !exists}}
+	p := &Plan{Copier: c, source: source, Result: Result{From: c.From, To: c.To, Partitions: len(source.Partitions), Created: !exists}}
 	p.crossesClusters = from.Cluster != to.Cluster
 	if err := p.planSettings(ctx, len(to.Brokers)); err != nil {
 		return nil, err

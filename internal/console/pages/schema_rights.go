@@ -29,16 +29,11 @@ func (p *Pages) seesVersion(ctx context.Context, u schemas.Use) bool {
 // topicsOfReaders has the built-in registry apply its rule of access. With any other, a subject
 // belongs only to its own topic. The slice is shared.
 func (s *Source) topicsOfReaders(ctx context.Context, u schemas.Use) ([]string, error) {
-	own := []string{schema.SubjectTopic(u.Subject)}
 	if !s.builtIn {
-		return own, nil
+		return []string{schema.SubjectTopic(u.Subject)}, nil
 	}
 	return remember(ctx, &s.memory, fmt.Sprintf("readers of %d of %s", u.Version, u.Subject), func(ctx context.Context) ([]string, error) {
-		topics, err := s.schemas.TopicsOfReaders(ctx, u.Subject, u.Version)
-		if schemas.IsNotFound(err) { // a broker of release 0.10.0
-			return own, nil
-		}
-		return topics, err
+		return s.schemas.TopicsOfReaders(ctx, u.Subject, u.Version)
 	})
 }
 

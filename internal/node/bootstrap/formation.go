@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -240,8 +239,7 @@ func (b *Bootstrap) askFounder(ctx context.Context, at quorum.Endpoint) (founder
 	call := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return b.o.Controllers.Call(ctx, at.String(), forFormation, req)
 	}
-	// Up to release 0.10.0, a controller that has not started closes the connection on ApiVersions.
-	if err := handshake.CheckController(ctx, call); err != nil && !errors.Is(err, io.EOF) {
+	if err := handshake.CheckController(ctx, call); err != nil {
 		return founder{}, err
 	}
 	answer, err := call(ctx, &protocol.DescribeFormationRequest{})

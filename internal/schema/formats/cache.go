@@ -206,7 +206,7 @@ func digest(s schema.Source) sourceKey {
 			}
 		}
 	}
-	add(strconv.FormatBool(s.Stored), strconv.FormatBool(s.StrictProtobuf), string(s.Type), s.Text)
+	add(strconv.FormatBool(s.Stored), string(s.Type), s.Text)
 	for _, i := range s.Imports {
 		add(i.Name, i.Text)
 	}

@@ -44,12 +44,11 @@ func Parse(source schema.Source) (_ schema.Schema, err error) {
 		if err != nil {
 			return nil, err
 		}
-		f.strict = source.StrictProtobuf
 		files[i.Name] = f
 	}
 	compiler := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(files)}
 	compiled, err := compiler.Compile(context.Background(), mainFile)
-	if err != nil && !source.StrictProtobuf {
+	if err != nil {
 		files.relax(source.Stored)
 		compiled, err = compiler.Compile(context.Background(), mainFile)
 	}
@@ -99,7 +98,6 @@ type sourceFile struct {
 	lacksJSONNames       bool // it is a descriptor in which some field had no json_name
 	hasUndefinedOptions  bool // tolerateOptions has removed some
 	masked               bool // maskClashes has renamed some fields
-	strict               bool // see [schema.Source.StrictProtobuf]
 }
 
 // parseFile parses either form in which a registry stores a file: the text of a .proto
@@ -234,9 +232,6 @@ func (f sourceFile) markMapEntries(parent protoreflect.FullName, messages []*des
 			m.Options.MapEntry = new(true)
 		}
 		f.markMapEntries(name, m.NestedType)
-		if f.strict {
-			continue
-		}
 		for _, entry := range renameMapEntries(m) {
 			if f.declared != nil {
 				f.declared[name.Append(entry)] = true

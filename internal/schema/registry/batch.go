@@ -40,7 +40,7 @@ func committedBatches(f *Fetched, offset int64) (batches []batch, next int64, er
 		if err != nil {
 			return nil, 0, err
 		}
-		if len(b) < h.Size() || h.NextOffset() > f.HighWatermark {
+		if len(b) < h.Size() {
 			return batches, min(h.BaseOffset, f.HighWatermark), nil
 		}
 		if h.NextOffset() > offset {

@@ -89,8 +89,7 @@ type Fetched struct {
 	// was truncated or recreated, or tombstones were removed that the reader has not seen.
 	Reset   bool
 	Batches []byte // the last may be cut off
-	// End is the log end offset. Only a leader of release 0.10.0 sends batches beyond
-	// HighWatermark.
+	// End is the log end offset. No batch is beyond HighWatermark.
 	HighWatermark, End int64
 }
 

@@ -51,8 +51,8 @@ type Commit struct {
 }
 
 // Begin gives a batch the next place in the journal, and [Commit.Finish] must follow. It waits
-// while too many commits are in flight: see [Journal.AllowOverlap]. Calls of Begin must not
-// overlap. After an error the batch is empty.
+// while too many commits are in flight. Calls of Begin must not overlap. After an error the batch is
+// empty.
 func (j *Journal) Begin(b *Batch) (*Commit, error) {
 	c, err := j.begin(b)
 	if err != nil {
@@ -89,7 +89,7 @@ func (j *Journal) begin(b *Batch) (*Commit, error) {
 func (j *Journal) awaitPlace(n int64) (pos int64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if last := j.mu.last; last != nil && (!j.mu.overlaps || j.mu.next-j.mu.ended >= maxInFlight) {
+	if last := j.mu.last; last != nil && j.mu.next-j.mu.ended >= maxInFlight {
 		j.mu.Unlock()
 		<-last.over
 		j.mu.Lock()

@@ -20,7 +20,7 @@ const (
 	firstCommit  = headerCopies * blockBytes // position, in bytes
 
 	magic = "OTJL"
-	// A journal has serialVersion until its commits may overlap.
+	// A journal of serialVersion has no commits that overlap. It is only read.
 	serialVersion, overlapVersion = 1, 2
 	// replayedFlag is the only flag of a header.
 	replayedFlag = 1
@@ -52,19 +52,15 @@ type header struct {
 	next   uint64 // commits with a lower sequence number were durable
 	// replayed is set by [MarkReplayed].
 	replayed bool
-	overlaps bool // see [Journal.AllowOverlap]
 }
 
 func (h header) encode() []byte {
 	b := append(vfs.MakeBlocks(blockBytes)[:0], magic+"\x00\x00\x00\x00"...)
-	flags, version := uint16(0), uint16(serialVersion)
+	var flags uint16
 	if h.replayed {
 		flags = replayedFlag
 	}
-	if h.overlaps {
-		version = overlapVersion
-	}
-	b = be.AppendUint16(be.AppendUint16(b, flags), version)
+	b = be.AppendUint16(be.AppendUint16(b, flags), overlapVersion)
 	b = be.AppendUint64(be.AppendUint64(be.AppendUint64(b, h.salt), h.oldest), h.next)
 	be.PutUint32(b[4:], checksum(b[8:]))
 	return b[:blockBytes]
@@ -79,7 +75,7 @@ func decodeHeader(b []byte) (h header, ok bool, err error) {
 	if v != serialVersion && v != overlapVersion {
 		return h, false, fmt.Errorf("it has format version %d: start the release of ottla that wrote it, and stop that cleanly", v)
 	}
-	h = header{salt: be.Uint64(b[12:]), oldest: be.Uint64(b[20:]), next: be.Uint64(b[28:]), replayed: be.Uint16(b[8:])&replayedFlag != 0, overlaps: v == overlapVersion}
+	h = header{salt: be.Uint64(b[12:]), oldest: be.Uint64(b[20:]), next: be.Uint64(b[28:]), replayed: be.Uint16(b[8:])&replayedFlag != 0}
 	return h, h.oldest <= h.next, nil
 }
 

@@ -19,7 +19,7 @@ type checker struct {
 type progress struct {
 	oldest, durable, ended, next uint64
 	size, head, left, consumed   int64
-	overlaps, failed             bool
+	failed                       bool
 }
 
 func newChecker(j *Journal) *checker {
@@ -28,7 +28,7 @@ func newChecker(j *Journal) *checker {
 
 func (c *checker) check() {
 	m, s := &c.j.mu, c.j.mu.space
-	now := progress{m.oldest, m.durable, m.ended, m.next, m.size, s.head, s.left, s.consumed, m.overlaps, m.failed != nil}
+	now := progress{m.oldest, m.durable, m.ended, m.next, m.size, s.head, s.left, s.consumed, m.failed != nil}
 	if broken := cmp.Or(c.checkOrder(now), c.checkSteps(now), c.checkFile(now), c.checkPlace(now)); broken != "" {
 		invariant.Violated("journal: %s: it is %+v, and was %+v", broken, now, c.last)
 	}
@@ -44,8 +44,8 @@ func (c *checker) checkOrder(now progress) string {
 		return "a commit begins before it ends, and ends before it counts as durable"
 	case now.oldest > now.next:
 		return "only commits that have begun are released"
-	case inFlight > maxInFlight || inFlight > 1 && !now.overlaps:
-		return "no more commits overlap than the header allows"
+	case inFlight > maxInFlight:
+		return "no more commits overlap than their headers can count"
 	case (last != nil) != (inFlight > 0) || last != nil && last.sequence != now.next-1:
 		return "the next commit waits for the last one in flight"
 	}
@@ -65,8 +65,6 @@ func (c *checker) checkSteps(now progress) string {
 		return "a failure is final"
 	case now.durable > was.durable && (now.durable != now.ended || max(was.durable, was.oldest) < was.ended):
 		return "a commit is durable only if each earlier one is durable or released"
-	case was.overlaps && !now.overlaps:
-		return "the header keeps its format until the journal is emptied"
 	}
 	return ""
 }

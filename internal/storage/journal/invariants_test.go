@@ -16,7 +16,7 @@ func TestInvariantsAreChecked(t *testing.T) {
 	for rule, change := range map[string]func(*Journal){
 		"ends before it counts as durable": func(j *Journal) { j.mu.durable = 3 },
 		"only commits that have begun":     func(j *Journal) { j.mu.oldest = 4 },
-		"no more commits overlap":          func(j *Journal) { j.mu.next = 4 },
+		"no more commits overlap":          func(j *Journal) { j.mu.next = 4 + maxInFlight },
 		"waits for the last one":           func(j *Journal) { j.mu.last = nil },
 		"no sequence number goes back":     func(j *Journal) { j.mu.durable = 1 },
 		"the file only grows":              func(j *Journal) { j.mu.size -= blockBytes },

@@ -63,7 +63,6 @@ type Journal struct {
 		// after it got its number: see hasGapLocked.
 		oldest, durable, ended, next uint64
 		last                         *Commit // that has begun; nil if none is in flight
-		overlaps                     bool    // the header allows overlapping commits
 		space                        *space
 		size                         int64 // of the file, durably
 		failed                       error // the first error but ErrFull
@@ -217,47 +216,6 @@ func (j *Journal) note(err error) error {
 	return j.mu.failed
 }
 
-// AllowOverlap lets commits overlap from now on. Until the journal is emptied, it then has a format
-// that release 0.10.0 refuses.
-func (j *Journal) AllowOverlap() error {
-	return j.changeHeader(func(h *header) bool {
-		was := h.overlaps
-		h.overlaps = true
-		return !was
-	})
-}
-
-// Overlaps reports whether [Journal.AllowOverlap] has succeeded.
-func (j *Journal) Overlaps() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.mu.overlaps
-}
-
-// changeHeader writes the header, if change reports that it has changed it. Commits go on
-// meanwhile.
-func (j *Journal) changeHeader(change func(*header) bool) error {
-	j.heading <- struct{}{}
-	defer func() { <-j.heading }()
-	j.mu.Lock()
-	h, failed := header{salt: j.salt, oldest: j.mu.oldest, next: j.mu.durable, overlaps: j.mu.overlaps}, j.mu.failed
-	j.mu.Unlock()
-	if failed != nil || !change(&h) {
-		return failed
-	}
-	h.next = max(h.next, h.oldest)
-	b := h.encode()
-	for i := range int64(headerCopies) {
-		if err := j.overwrite(b, i*blockBytes); err != nil {
-			return err
-		}
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.mu.oldest, j.mu.overlaps = h.oldest, h.overlaps
-	return nil
-}
-
 // A Mark is a point between two commits.
 type Mark struct {
 	sequence uint64 // of the commit after it
@@ -287,9 +245,23 @@ func (j *Journal) ExtentBytes() int64 { return j.extentBytes }
 // Release discards the commits before m. The caller has synced the segment files that their entries
 // are copies of. Their space is reused only once the header durably says so.
 func (j *Journal) Release(m Mark) error {
-	return j.changeHeader(func(h *header) bool {
-		was := h.oldest
-		h.oldest = max(was, m.sequence)
-		return h.oldest > was
-	})
+	j.heading <- struct{}{} // commits go on meanwhile
+	defer func() { <-j.heading }()
+	j.mu.Lock()
+	h := header{salt: j.salt, oldest: m.sequence, next: max(j.mu.durable, m.sequence)}
+	released, failed := m.sequence <= j.mu.oldest, j.mu.failed
+	j.mu.Unlock()
+	if failed != nil || released {
+		return failed
+	}
+	b := h.encode()
+	for i := range int64(headerCopies) {
+		if err := j.overwrite(b, i*blockBytes); err != nil {
+			return err
+		}
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mu.oldest = h.oldest
+	return nil
 }

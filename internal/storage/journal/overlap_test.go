@@ -14,14 +14,11 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// overlapping returns a journal whose commits may overlap, and whose file has room for some.
+// overlapping returns a journal whose file has room for some commits.
 func overlapping(t *testing.T, fsys vfs.FS) *Journal {
 	t.Helper()
 	j := mustOpen(t, fsys, Options{MaxBytes: 8 * MinBytes})
 	mustCommit(t, j, 100, 0)
-	if err := j.AllowOverlap(); err != nil {
-		t.Fatal(err)
-	}
 	return j
 }
 
@@ -162,37 +159,4 @@ func TestOverlapFailure(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Until overlap is allowed, the file is what release 0.10.0 writes: version 1, and no commit in
-// flight beside another. An emptied journal is so again.
-func TestSerialFormat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
-		j := mustOpen(t, fsys, Options{})
-		first := mustBegin(t, j, 1)
-		later := make(chan error)
-		go func() { later <- commit(j, 2, 100) }()
-		synctest.Wait()
-		if err := errors.Join(first.Finish(), <-later); err != nil {
-			t.Fatal(err)
-		}
-		version := func() uint16 {
-			b, err := vfs.ReadFile(fsys, testPath)
-			if err != nil || len(b) > firstCommit && b[firstCommit+blockBytes+12] != 0 {
-				t.Fatalf("the second commit overlaps, or %v", err)
-			}
-			return be.Uint16(b[10:])
-		}
-		got := []uint16{version()}
-		for _, change := range []func() error{j.AllowOverlap, func() error { return Empty(fsys, testPath) }} {
-			if err := change(); err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, version())
-		}
-		if !slices.Equal(got, []uint16{1, 2, 1}) {
-			t.Errorf("the versions are %v", got)
-		}
-	})
 }

@@ -57,6 +57,6 @@ func handlerOf(log registry.Log, authorize auth.Authorizer) *rest.Handler {
 func optionsOf(log registry.Log, authorize auth.Authorizer) rest.Options {
 	return rest.Options{
 		Registry: registry.New(log, registry.Memory{}, slog.New(slog.DiscardHandler)), Authorize: authorize, RegisterOperation: auth.Write,
-		HasTopic: func(string) bool { return false }, MayStoreLenient: func() bool { return true }, ClusterID: "cluster", Release: "1.2.3",
+		HasTopic: func(string) bool { return false }, ClusterID: "cluster", Release: "1.2.3",
 	}
 }

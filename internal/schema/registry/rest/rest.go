@@ -35,12 +35,9 @@ type Options struct {
 	// RegisterOperation is the permission on a topic that a new version needs: Write or Alter.
 	RegisterOperation auth.Operation
 	// HasTopic reports whether a topic exists. It must not block.
-	HasTopic func(name string) bool
-	// MayStoreLenient reports whether all nodes can parse a schema that needs leniency: see
-	// [state.Draft.NeedsLeniency]. It also sets [state.Command.AllowUnparsable]. It must not block.
-	MayStoreLenient func() bool
-	ClusterID       string
-	Release         string // ottla's version
+	HasTopic  func(name string) bool
+	ClusterID string
+	Release   string // ottla's version
 }
 
 // A Handler serves the API. It is safe for concurrent use.

@@ -75,20 +75,14 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func TestLenientProtobufWaitsForTheUpgrade(t *testing.T) {
-	for text, before := range map[string]int{
-		`message M { map<string, string> a = 1; }`: http.StatusOK,
-		`message M { enum E { A = -1; B = 0; } }`:  http.StatusUnprocessableEntity,
-		`message M { repeated aEntry a = 1; message aEntry { option map_entry = true; string key = 1; string value = 2; } }`: http.StatusUnprocessableEntity,
+func TestLenientProtobuf(t *testing.T) {
+	for _, text := range []string{
+		`message M { enum E { A = -1; B = 0; } }`,
+		`message M { repeated aEntry a = 1; message aEntry { option map_entry = true; string key = 1; string value = 2; } }`,
 	} {
-		o, upgraded := optionsOf(newMemoryLog(), auth.AllowAll), false
-		o.MayStoreLenient = func() bool { return upgraded }
 		request := `POST /subjects/s/versions {"schemaType":"PROTOBUF","schema":` + quoted(`syntax = "proto3"; `+text) + "}"
-		for _, want := range []int{before, http.StatusOK} {
-			if status, response := send(rest.New(o), request); status != want {
-				t.Errorf("%s, upgraded %v: %d %s, want %d", text, upgraded, status, response, want)
-			}
-			upgraded = true
+		if status, response := send(handlerInMemory(auth.AllowAll), request); status != http.StatusOK {
+			t.Errorf("%s: %d %s", text, status, response)
 		}
 	}
 }

@@ -210,11 +210,8 @@ func (r *request) register() (any, error) {
 		return nil, err
 	}
 	if v == nil {
-		if err := r.checkParsableByAll(subject, submitted.Content); err != nil {
-			return nil, err
-		}
 		result, err := r.execute(&state.Command{Op: state.Register, Scope: subject, Named: r.scope(), Submission: submitted,
-			Normalize: r.flag("normalize"), AllowUnparsable: r.MayStoreLenient()})
+			Normalize: r.flag("normalize"), AllowUnparsable: true})
 		if err != nil {
 			return nil, err
 		}
@@ -226,25 +223,6 @@ func (r *request) register() (any, error) {
 	}
 	response.Subject = ""
 	return response, nil
-}
-
-// checkParsableByAll refuses a schema that release 0.10.0 cannot parse, while the cluster may still
-// go back to that. Other errors of the submission are left to the leader.
-func (r *request) checkParsableByAll(subject string, c state.Content) error {
-	if c.Type != schema.Protobuf || r.MayStoreLenient() {
-		return nil
-	}
-	if err := r.Registry.SyncIfWritable(r.ctx); err != nil { // its references may be new
-		return err
-	}
-	lenient, err := withDraft(r, subject, c, state.LiveOrDeleted, func(d *state.Draft) (bool, error) { return d.NeedsLeniency(), nil })
-	switch {
-	case isServerError(err):
-		return err
-	case lenient:
-		return state.Errorf(state.InvalidSchema, "protoc refuses this schema, and so does ottla 0.10.0. Upgrade all nodes, and run 'ottla cluster upgrade'.")
-	}
-	return nil
 }
 
 // registered returns the version that a submission already is, or nil. Producers register at each

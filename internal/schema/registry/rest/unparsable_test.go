@@ -18,8 +18,7 @@ import (
 
 func TestImportOfUnparsableText(t *testing.T) {
 	for _, format := range []string{"AVRO", "PROTOBUF", "JSON"} {
-		o, upgraded := optionsOf(newMemoryLog(), auth.AllowAll), false
-		o.MayStoreLenient = func() bool { return upgraded }
+		o := optionsOf(newMemoryLog(), auth.AllowAll)
 		expect := func(request string, wantStatus int, want string) {
 			t.Helper()
 			if status, response := send(rest.New(o), request); status != wantStatus || !strings.Contains(response, want) {
@@ -30,8 +29,6 @@ func TestImportOfUnparsableText(t *testing.T) {
 			return fmt.Sprintf(`POST /subjects/%s/versions?normalize=true {"schemaType":%q,"schema":%q,"id":%d}`, subject, format, text, id)
 		}
 		expect(`PUT /mode {"mode":"IMPORT"}`, 200, "")
-		expect(register("a", "{odd", 7), 422, "ottla cluster upgrade")
-		upgraded = true
 		for _, subject := range []string{"a", "a", "b"} {
 			expect(register(subject, "{odd", 7), 200, `"version":1`)
 		}

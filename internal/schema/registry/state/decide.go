@@ -44,9 +44,9 @@ type Command struct {
 	Permanent  bool        `json:"permanent,omitempty"`
 	Force      bool        `json:"force,omitempty"`
 	Recursive  bool        `json:"recursive,omitempty"`
-	Principal  string      `json:"principal,omitempty"` // of the client; release 0.10.0 ignores it
-	// AllowUnparsable lets the mode [Import] store a text that cannot be parsed. It is set from
-	// level 2 of ottla.version.
+	Principal  string      `json:"principal,omitempty"` // of the client
+	// AllowUnparsable is always set. Without it, a leader of the previous release imports no text that
+	// it cannot parse.
 	AllowUnparsable bool `json:"allowUnparsable,omitempty"`
 
 	// LeastID is the lowest id that a new schema may get. The leader sets it: see [ClockID].
@@ -59,7 +59,7 @@ type Command struct {
 // A Result is the outcome of a [Command]. It is forwarded likewise.
 type Result struct {
 	Version *Version `json:"version,omitempty"` // that was registered, now or earlier
-	Existed bool     `json:"existed,omitempty"` // Version is not this command's; release 0.11.0 does not say
+	Existed bool     `json:"existed,omitempty"` // Version is not this command's
 	Deleted []int32  `json:"deleted,omitempty"` // the numbers of the deleted versions
 	Config  Config   `json:"config,omitzero"`   // that was set or deleted
 	Mode    Mode     `json:"mode,omitempty"`    // likewise

@@ -175,18 +175,6 @@ func (d *Draft) validate() error {
 	return nil
 }
 
-// NeedsLeniency reports whether the schema can be parsed, but not with
-// [schema.Source.StrictProtobuf].
-func (d *Draft) NeedsLeniency() bool {
-	if d.print() != nil {
-		return false
-	}
-	strict := d.source
-	strict.StrictProtobuf = true
-	_, err := d.parse(strict)
-	return err != nil
-}
-
 // ParseError returns the *[Error] for an error of [formats.Parse].
 func ParseError(t schema.Type, err error) error {
 	code := InvalidSchema

@@ -29,11 +29,8 @@ func (s *State) register(c *Command, cache *formats.Cache) ([]Record, Result, er
 	}
 	d.Done, d.Lease = c.Done, c.Lease
 	v, err := d.Existing(submitted.ID, submitted.Version)
-	if err != nil && importing && d.unparsable { // the source has accepted it, and records have its id
-		if !c.AllowUnparsable {
-			return nil, Result{}, Errorf(InvalidSchema, "%v. To import it as it is, upgrade all nodes, and run 'ottla cluster upgrade'.", err)
-		}
-	} else if v != nil || err != nil {
+	acceptedBySource := importing && d.unparsable // and records have its id
+	if v != nil || err != nil && !acceptedBySource {
 		return nil, Result{Version: v, Existed: v != nil}, err
 	}
 	switch err = s.checkWritable(c.Scope); {

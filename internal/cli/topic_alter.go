@@ -10,15 +10,6 @@ import (
 	"ottla/internal/admin"
 )
 
-// These commands were released, and what they do has another name now. They stay for the scripts
-// that use them: docs/reference/compatibility.md.
-
-func (a *app) clusterQuorum() *cobra.Command {
-	cmd := a.quorumStatus()
-	cmd.Use, cmd.Short, cmd.Example = "quorum", "Alias of `ottla quorum status`.", indent("ottla cluster quorum")
-	return cmd
-}
-
 func (a *app) topicAlter() *cobra.Command {
 	var settings, drop []string
 	return a.leaf(leaf{
