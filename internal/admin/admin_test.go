@@ -45,7 +45,7 @@ func TestHealth(t *testing.T) {
 		{"all is well", []brokerAnswer{{}, {}}, true, ""},
 		{"a warning each", []brokerAnswer{{problems: []health.Problem{ofNode("1")}}, {problems: []health.Problem{ofNode("2")}}}, true, "1, 2"},
 		{"both tell of the cluster", []brokerAnswer{{problems: []health.Problem{ofNode("1"), ofCluster}}, {problems: []health.Problem{ofCluster}}}, false, "cluster, 1"},
-		{"the first is of release 0.9.0", []brokerAnswer{{}, unprotected}, true, health.TieringUnprotected},
+		{"the first does not report fencing", []brokerAnswer{{}, unprotected}, true, health.TieringUnprotected},
 		{"the first does not read groups", []brokerAnswer{{}, {problems: health.IgnoredGroupACLs([]string{"shop"})}}, true, health.GroupACLsIgnored},
 		{"both report brokers without fencing", []brokerAnswer{unprotected, unprotected}, true, health.TieringUnprotected},
 		{"one certificate expires", []brokerAnswer{expiring(1, 9, 9, 9), expiring(2, 9, 9, 9)}, true,

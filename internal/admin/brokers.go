@@ -24,7 +24,7 @@ type Broker struct {
 	FreeBytes  int64    `json:"free_bytes" doc:"space left in its log directories; -1 if unknown"`
 	Dirs       []LogDir `json:"log_dirs"`
 
-	Version       string `json:"version" doc:"its release of ottla; empty if unknown, as of 0.9.0 and Apache Kafka"`
+	Version       string `json:"version" doc:"its release of ottla; empty if unknown, as of Apache Kafka"`
 	UptimeSeconds int64  `json:"uptime_seconds" doc:"since its process started; -1 if unknown"`
 
 	MemoryBytes      int64 `json:"memory_bytes" doc:"that its process holds, without the page cache; -1 if unknown"`

@@ -23,8 +23,8 @@ type DiskUser struct {
 	BytesPerSecond int64  `json:"bytes_per_second"`
 }
 
-// Disks returns the disks of all brokers that report them, ordered by broker. Apache Kafka and
-// release 0.10.0 do not.
+// Disks returns the disks of all brokers that report them, ordered by broker. Apache Kafka's do
+// not.
 func (c *Cluster) Disks(ctx context.Context) ([]Disk, error) {
 	m, err := c.admin.BrokerMetadata(ctx)
 	if err != nil {

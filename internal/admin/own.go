@@ -19,8 +19,8 @@ import (
 // Own defines which users and ACLs are the cluster's own: its nodes need them to reach one another.
 // No tool deletes them unless it is forced to. [IsInternal] does the same for topics.
 type Own struct {
-	// guessed says that not all nodes have told who they are. Only brokers of ottla 0.11.0 or later
-	// that are in service can. Then each user who may act as a node is taken for one.
+	// guessed says that not all nodes have told who they are. Only ottla's brokers that are in
+	// service can. Then each user who may act as a node is taken for one.
 	guessed bool
 
 	// The sets have names of users.

@@ -104,7 +104,7 @@ func TestMirrorsAndOtherBrokers(t *testing.T) {
 	}
 	s.alter(protocol.DeleteMirror)
 	s.do("register id=2")
-	if resp := s.alter(protocol.CreateMirror); resp.ErrorCode != kerr.UnsupportedVersion.Code || !strings.Contains(resp.ErrorMessage, "Nodes [2] run Apache Kafka") {
+	if resp := s.alter(protocol.CreateMirror); resp.ErrorCode != kerr.UnsupportedVersion.Code || !strings.Contains(resp.ErrorMessage, "nodes [2] run Apache Kafka") {
 		t.Errorf("create beside a broker of Apache Kafka: %+v", resp)
 	}
 }

@@ -40,9 +40,9 @@ func (t *turn) refuseOldBroker(b *metadata.Broker) int16 {
 	return kerr.NotController.Code
 }
 
-// raiseRetiredLevel raises a level of ottla.version that an older release has stored to the one that
-// it counts as. It waits until each broker of that release has registered again or is fenced. Until
-// then one may still run, and this node must be able to go back: see refuseOldBroker.
+// raiseRetiredLevel raises a level of ottla.version that an older release has stored to the one
+// that it counts as. It waits until each broker of that release has registered again or is fenced.
+// Until then one may still run, and this node must be able to go back: see refuseOldBroker.
 func (t *turn) raiseRetiredLevel() {
 	if !t.image().OttlaVersion().IsRetired() {
 		return

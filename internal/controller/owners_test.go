@@ -63,7 +63,7 @@ func TestOneOwnerCannotTakeAllTables(t *testing.T) {
 	a.accepts("create t0 t1 t2 t3 t4 t5 t6 t7 t8 t9")
 	const share = 750
 	for i := range share {
-		owner := []string{"User:search", ""}[i%2] // a table of release 0.11.0 counts for its topic's owner
+		owner := []string{"User:search", ""}[i%2] // a table without an owner counts for its topic's owner
 		if refusal := a.writeTable(protocol.CreateTable, owner, fmt.Sprint("t", i%10), i); refusal != "" {
 			t.Fatalf("table %d: %s", i, refusal)
 		}

@@ -12,8 +12,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// tableRequester returns the client for which a broker sends a request. Brokers of release 0.11.0
-// do not name it.
+// tableRequester returns the client for which a broker sends a request.
 func tableRequester(req *protocol.WriteTableRequest) auth.Principal {
 	if principal, ok := acl.ParsePrincipal(req.Owner); ok {
 		return principal

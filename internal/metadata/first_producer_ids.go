@@ -15,8 +15,7 @@ import (
 // them. So the image notes the next producer id as of each one.
 //
 // The notes follow from Kafka's records, and need none of their own. A snapshot has them in a
-// tagged field of its ProducerIdsRecord, which Apache Kafka and release 0.11.0 skip and do not
-// write again.
+// tagged field of its ProducerIdsRecord, which Apache Kafka skips and does not write again.
 
 // allTopics is the key of the id that holds for all partitions. The other keys are hashes, see
 // firstIDKey. A collision only lets more producers continue.

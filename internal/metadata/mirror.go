@@ -84,8 +84,8 @@ func (m *Mirrored) Follows() bool {
 // MayEmptySomeReplicas reports whether a reversal may leave some replicas of a partition empty and
 // others not. A log whose compaction has used truncated records lacks the values that those have
 // replaced, and has to be copied again. A reversal that expects this has the cut 0, which empties
-// all replicas. Any other cut leaves it to each replica: it may come from the command of release
-// 0.10.0 or 0.11.0, or be for a topic that was compacted earlier. m may be nil.
+// all replicas. Any other cut leaves it to each replica: the command of an older release may have
+// stored it, or the topic was compacted earlier. m may be nil.
 func (m *Mirrored) MayEmptySomeReplicas() bool { return m.In(protocol.PhaseTruncating) && m.Cut > 0 }
 
 func (m *Mirrored) equal(o *Mirrored) bool { return m == o || reflect.DeepEqual(m, o) }

@@ -82,8 +82,8 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 // OttlaVersion returns the finalized level of ottla.version.
 func (img *Image) OttlaVersion() protocol.OttlaVersion { return img.ottlaVersion }
 
-// AllOttla reports whether nodes may use ottla's own records and requests: ottla.version is above 0,
-// and no registered broker or controller runs Apache Kafka.
+// AllOttla reports whether nodes may use ottla's own records and requests: ottla.version is above
+// 0, and no registered broker or controller runs Apache Kafka.
 //
 // It does not matter which levels the registrations support. After a stop of all nodes they are
 // those of an older release, and leader recovery must work before each node has registered again.

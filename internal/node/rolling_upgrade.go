@@ -16,9 +16,10 @@ import (
 // releaseTimeout is how long a starting node waits for the controllers to report their releases.
 const releaseTimeout = time.Second
 
-// checkControllerReleases fails if a running controller shows that this node was upgraded too early:
-// see [protocol.CheckRollingUpgrade]. It asks the controllers themselves, because the registrations
-// in the metadata outlast a stop of all nodes. A controller that does not respond counts as stopped.
+// checkControllerReleases fails if a running controller shows that this node was upgraded too
+// early: see [protocol.CheckRollingUpgrade]. It asks the controllers themselves, because the
+// registrations in the metadata outlast a stop of all nodes. A controller that does not respond
+// counts as stopped.
 //
 // It runs before the node opens its directories, so the old release still finds them as it left
 // them. It also runs before the node listens, so nodes that start together do not wait for each

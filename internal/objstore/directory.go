@@ -228,8 +228,8 @@ func (d *Directory) Delete(ctx context.Context, name string) error {
 	return cmp.Or(d.syncNearest(dir), ctx.Err())
 }
 
-// removeUnfinished removes the unfinished files of an object. Up to release 0.10.0 their names have
-// no random part.
+// removeUnfinished removes the unfinished files of an object. Those that an older release has left
+// have no random part in their names.
 func (d *Directory) removeUnfinished(file string) error {
 	dir := filepath.Dir(file)
 	entries, err := d.fs.ReadDir(dir)

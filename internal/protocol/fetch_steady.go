@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// From level 3 of ottla.version on, a partition whose follower keeps up has a short form in a
+// If all nodes run ottla, a partition whose follower keeps up has a short form in a
 // fetch session. The response has it as a [SteadyPartition], and the next request acknowledges all
 // of these by one number. See docs/reference/format/protocol-extensions.md.
 const (

@@ -16,8 +16,8 @@ type OttlaVersion int16
 
 // The levels.
 const (
-	// OttlaVersion3 is the highest level of the previous release. It has all that needs a cluster of
-	// ottla's nodes, such as leader recovery, mirrors and tables.
+	// OttlaVersion3 is the highest level of the previous release. It has all that needs a cluster
+	// of ottla's nodes, such as leader recovery, mirrors and tables.
 	OttlaVersion3 OttlaVersion = 3
 	// OttlaVersion4 adds the records and requests that the safe defaults need.
 	OttlaVersion4 OttlaVersion = 4

@@ -4,8 +4,8 @@ import "ottla/internal/base/uuid"
 
 // A ReportLogEndsRequest tells the active controller what a broker's replicas hold of partitions
 // that have no leader, so that it can elect the best log. It also withdraws corrupt replicas, and
-// has the lineage of a new leader recorded. It needs ottla on all nodes. Source: the idea is KIP-966's
-// GetReplicaLogInfo.
+// has the lineage of a new leader recorded. It needs ottla on all nodes. Source: the idea is
+// KIP-966's GetReplicaLogInfo.
 type ReportLogEndsRequest struct {
 	own
 	BrokerID    int32

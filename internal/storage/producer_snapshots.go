@@ -61,8 +61,8 @@ func (p *Producers) writeSnapshots(durable int64) error {
 // writeSnapshot durably writes the snapshot of an offset. The flush lock is held. Two things reach
 // the disk first:
 //
-//   - The leader epochs below the offset. Release 0.11.0 takes a snapshot for a sign that a flush
-//     has got that far, and overwrites the epochs of batches by their checkpoint up to it.
+//   - The leader epochs below the offset. A snapshot thus shows that a flush has got that far, and
+//     that the checkpoint has the epochs of the batches up to it.
 //   - The markers of the ranges that the state lacks, since a snapshot does not show them.
 func (p *Producers) writeSnapshot(offset int64, data []byte) error {
 	if err := p.epochs.saveBelow(offset); err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // The value of a record in __remote_log_metadata is Kafka's. What ottla adds is in a header, which
-// Apache Kafka and release 0.9.0 do not read. To them, a Lead or a Move is the update of a segment
-// that does not exist. See docs/reference/format/object-store.md.
+// Apache Kafka does not read. To Kafka, a Lead or a Move is the update of a segment that does not
+// exist. See docs/reference/format/object-store.md.
 const (
 	headerKey = "ottla"
 	// headerSize is the bytes of kind, flags and leader epoch. A Move has boundsSize more.

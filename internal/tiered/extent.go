@@ -97,7 +97,7 @@ func (r *Reader) readExtent(ctx context.Context, c *contents, i int, f func(*chu
 
 // eachIntact calls f with each batch of a segment, and stops at one whose own CRC is wrong. It is
 // for a caller that gives the records a new CRC. The checksum of an extent says only that it is as
-// it was uploaded, and releases up to 0.10.0 could upload a corrupt batch.
+// it was uploaded, and an older release may have uploaded a corrupt batch.
 func (r *Reader) eachIntact(ctx context.Context, c *contents, f func(*record.Header, []byte) error) error {
 	for i := range c.extents {
 		err := r.readExtent(ctx, c, i, func(ch *chunk) error {

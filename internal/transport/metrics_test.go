@@ -78,7 +78,7 @@ func TestLabelFrom(t *testing.T) {
 	}
 }
 
-// TestBuckets: the bounds of release 0.9.0 stay, and no bucket is wide.
+// TestBuckets: the bounds that dashboards use stay, and no bucket is wide.
 func TestBuckets(t *testing.T) {
 	for _, c := range []struct {
 		bounds []float64

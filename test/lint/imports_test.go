@@ -88,12 +88,12 @@ var mayImport = map[string]string{
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
 		"protocol protocol/records queue quorum quota replica schema/budget schema/registry schema/registry/rest " +
-		"schema/registry/state schema/validate storage transport broker/tablehost table broker/holds coordinator/share",
+		"schema/registry/state schema/validate storage transport broker/tablehost table broker/holds coordinator/share protocol/handshake",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
 	"host/localapi": "audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
-	"host/logdirs": "capacity config host/view protocol storage storage/iosched storage/segment",
+	"host/logdirs": "capacity config host/view storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",

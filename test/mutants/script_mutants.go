@@ -556,7 +556,7 @@ var scriptMutants = []mutant{
 	{
 		name: "the audit trail is sent to no other controller", file: "internal/node/audit.go",
 		old:    "&& metadata.RunsOttla(c.Features) {",
-		new:    "&& false {",
+		new:    "&& metadata.RunsOttla(nil) {",
 		script: "audit-trail-outlasts-disks.txt",
 	},
 	{

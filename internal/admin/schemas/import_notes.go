@@ -57,6 +57,6 @@ func (n *notes) noteUnparsable(model *Model, versions []Version) {
 		}
 	}
 	if len(unparsable) > 0 {
-		n.notef("ottla cannot parse %s: it stores and serves such a text, from level 2 of ottla.version, but cannot validate or decode records by it", some(unparsable))
+		n.notef("ottla cannot parse %s: it stores and serves such a text, but cannot validate or decode records by it", some(unparsable))
 	}
 }

@@ -7,8 +7,7 @@ import (
 )
 
 // TopicsOfReaders returns the topics on which the permission Describe opens a version, or with the
-// version 0 the whole subject. Only ottla's registry knows that, from release 0.11.0; for others
-// see [IsNotFound].
+// version 0 the whole subject. Only ottla's registry knows that; for others see [IsNotFound].
 func (r *Registry) TopicsOfReaders(ctx context.Context, subject string, version int32) (topics []string, err error) {
 	path := "/ottla/topics/" + segment(subject)
 	if version != 0 {

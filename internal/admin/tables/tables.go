@@ -42,7 +42,6 @@ func (c *Client) Create(ctx context.Context, spec protocol.TableSpec, dryRun boo
 }
 
 // A Created table comes with what a sample of its topic gives, whose columns are those of Table.
-// A broker of release 0.11.0 takes no sample.
 type Created struct {
 	Table
 	SampledRecords int        `json:"sampled_records"`

@@ -16,14 +16,14 @@ import (
 )
 
 // checkpointGroup returns the group, in the destination's cluster, whose offsets hold the
-// checkpoints. They are deleted with the destination, and expire after offsets.retention.minutes. An
-// ACL on a prefix of the destination's name covers the group.
+// checkpoints. They are deleted with the destination, and expire after offsets.retention.minutes.
+// An ACL on a prefix of the destination's name covers the group.
 func checkpointGroup(to string) string { return to + ".ottla-copy" }
 
 // fetchCheckpoints returns the offsets that hold the destination's checkpoints.
 //
-// Older releases have stored them in another group. That is read only until this run's first commit,
-// which has all partitions. A user who may not describe it has made no copy with it.
+// Older releases have stored them in another group. That is read only until this run's first
+// commit, which has all partitions. A user who may not describe it has made no copy with it.
 func (p *Plan) fetchCheckpoints(ctx context.Context) (map[int32]kadm.OffsetResponse, error) {
 	fetch := func(group string) (map[int32]kadm.OffsetResponse, error) {
 		committed, err := admin.CommittedOffsets(ctx, kadm.NewClient(p.Destination), group, false, p.Patience)

@@ -47,7 +47,7 @@ func Load(ctx context.Context, profileName string) (Config, error) {
 		if profileName != "" || !env.Credentials.HasKeys() {
 			return Config{}, fmt.Errorf("load the AWS configuration: %w", err)
 		}
-		// Keys in the environment work without the profile, as in release 0.9.0.
+		// Keys in the environment work without the profile.
 		loaded = aws.Config{Credentials: credentials.StaticCredentialsProvider{Value: env.Credentials}}
 	}
 	var profile config.SharedConfig

@@ -9,8 +9,8 @@
 // them from the brokers. The broker alone keeps the result, and repeats it in each heartbeat. So a
 // controller failover loses nothing.
 //
-// Brokers of Apache Kafka and of release 0.11.0 respond without calling back. If only such brokers
-// respond, the check cannot be made, and counts as passed.
+// Brokers of Apache Kafka respond without calling back. If only such brokers respond, the check
+// cannot be made, and counts as passed.
 package reach
 
 import (

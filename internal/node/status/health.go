@@ -254,7 +254,8 @@ func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 	}
 }
 
-// protections returns what keeps the cluster from using ottla's protections of acknowledged records.
+// protections returns what keeps the cluster from using ottla's protections of acknowledged
+// records.
 func protections(img *metadata.Image) health.Protections {
 	if img.MetadataVersion() == 0 {
 		return health.Protections{}

@@ -19,7 +19,7 @@ import (
 const credentialsTimeout = time.Minute
 
 // awsCredentials gives minio-go the credentials that Amazon's SDK finds. It adds two things that
-// release 0.9.0 had and the SDK lacks:
+// the SDK lacks:
 //
 //   - The shared files are read again when they change, so an agent can rotate the keys in them.
 //   - If no source is configured and the machine has no role, requests are anonymous.

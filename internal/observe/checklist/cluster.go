@@ -94,7 +94,7 @@ func (c *Cluster) nodes() (out []Finding) {
 	for _, r := range c.Reports {
 		if r.Failure != nil {
 			out = append(out, Finding{Status: Fail, Detail: fmt.Sprintf("broker %d was not checked: %v", r.Broker, r.Failure),
-				Remedy: "It must be reachable, and run ottla 0.11.0 or later."})
+				Remedy: "It must be reachable, and run ottla."})
 		}
 	}
 	for _, id := range c.Voters {

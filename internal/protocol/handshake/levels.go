@@ -12,8 +12,8 @@ func IsOttlaController(resp *kmsg.ApiVersionsResponse) bool {
 	return HasAPI(resp, kmsg.BrokerHeartbeat.Int16()) && !HasAPI(resp, kmsg.BeginQuorumEpoch.Int16())
 }
 
-// OttlaLevels returns the highest level of ottla.version that a node supports, and the finalized one
-// as far as the node knows. resp must be the response to [protocol.OwnSoftware].
+// OttlaLevels returns the highest level of ottla.version that a node supports, and the finalized
+// one as far as the node knows. resp must be the response to [protocol.OwnSoftware].
 func OttlaLevels(resp *kmsg.ApiVersionsResponse) (supported, finalized protocol.OttlaVersion) {
 	for _, f := range resp.SupportedFeatures {
 		if f.Name == protocol.FeatureOttla {

@@ -51,8 +51,8 @@ type Commit struct {
 }
 
 // Begin gives a batch the next place in the journal, and [Commit.Finish] must follow. It waits
-// while too many commits are in flight. Calls of Begin must not overlap. After an error the batch is
-// empty.
+// while too many commits are in flight. Calls of Begin must not overlap. After an error the batch
+// is empty.
 func (j *Journal) Begin(b *Batch) (*Commit, error) {
 	c, err := j.begin(b)
 	if err != nil {

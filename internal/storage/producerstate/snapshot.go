@@ -23,8 +23,8 @@ import (
 // that it would have written.
 //
 // Each range of tracked ids has an entry too. Its producer id is firstRangeID less the range's
-// first id, and its last offset is the range's end. Its timestamp is 0, so Apache Kafka and
-// release 0.11.0 drop it as expired. Their snapshots have no such entry, and track no ids.
+// first id, and its last offset is the range's end. Its timestamp is 0, so Apache Kafka drops it
+// as expired. A snapshot without such an entry tracks no ids.
 const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = 10

@@ -63,7 +63,7 @@ type Options struct {
 }
 
 // State is what one Batch passes to the next. The caller commits it with the offsets, as JSON. It
-// is zero for a new table. Release 0.11.0 drops the fields after Reuses.
+// is zero for a new table. An older table may lack the fields after Reuses.
 type State struct {
 	// Key has the field ids of the key's columns, from the first change on. They are optional
 	// columns, so they are not Iceberg's identifier fields.

@@ -167,7 +167,7 @@ func TestOldRowsThatProveNothing(t *testing.T) {
 			d.send("u", 1, "-", `"v":"{\"a\": 1}"`)
 			d.send("u", 1, `"v":"{\"a\":1}"`, `"v":"c"`)
 		},
-		"after release 0.11.0": func(d *database) {
+		"after a state without the later fields": func(d *database) {
 			first, second := d.send("u", 1, `"v":"a"`, `"v":"b"`), d.send("u", 1, `"v":"b"`, `"v":"c"`)
 			d.commit()
 			d.table.State.Marks = nil

@@ -17,7 +17,7 @@ func TestValues(t *testing.T) {
 		values      Values
 		value, want string // an empty want is the value's bytes
 	}{
-		{Registered, withSchema, ""}, // as in release 0.11.0
+		{Registered, withSchema, ""}, // as in a table without a level
 		{Connect, withSchema, "n=1 (evolved)"},
 		{JSON, withSchema, "n=1 (evolved)"},
 		{None, withSchema, ""},

@@ -1,7 +1,6 @@
 package sample
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +23,6 @@ type survey struct {
 	values     int // that are not null
 	unknownIDs int // begin like a schema id that the registry lacks
 	ids        int // begin like a schema id, while the registry is off
-	connect    int // JSON with Kafka Connect's schema
 	objects    int // JSON objects without a schema
 	envelopes  int // Debezium's, in any format
 	canal      int
@@ -46,7 +44,7 @@ func (s Sample) Warnings(ctx context.Context, t *table.Definition, registry tabl
 		datum, err := d.Value(ctx, &s.Records[i], &arena)
 		v.add(&s.Records[i], datum, err, &reader)
 	}
-	all := []string{v.ofFormat(t), v.ofSource(t.Spec), v.ofDeleted(t.Spec, s.Bounds)}
+	all := []string{v.ofFormat(t.Spec), v.ofSource(t.Spec), v.ofDeleted(t.Spec, s.Bounds)}
 	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
 }
 
@@ -61,7 +59,6 @@ func (v *survey) add(r *rows.Record, d rows.Datum, err error, reader *typedjson.
 		v.unknownIDs++
 	case err != nil:
 	case d.Type != nil:
-		v.connect += count(bytes.HasPrefix(r.Value, []byte(`{"schema"`)))
 		v.envelopes += count(rows.IsEnvelope(d.Type))
 		v.sawSnapshot(member(member(d, "source"), "snapshot").Value.Bytes)
 	case hasID:
@@ -108,9 +105,9 @@ func member(d rows.Datum, name string) rows.Datum {
 }
 
 // ofFormat returns the most important warning about the format of the values, or "".
-func (v *survey) ofFormat(t *table.Definition) string {
+func (v *survey) ofFormat(spec protocol.TableSpec) string {
 	say := func(n int, rest string) string { return fmt.Sprintf("%d of %d sampled values %s", n, v.values, rest) }
-	spec, mode, orBytes := t.Spec, t.Spec.Mode, " If they are other bytes, use --values bytes."
+	mode, orBytes := spec.Mode, " If they are other bytes, use --values bytes."
 	if mode == protocol.TableDebezium {
 		orBytes = ""
 	}
@@ -132,8 +129,6 @@ func (v *survey) ofFormat(t *table.Definition) string {
 	case mode == protocol.TableDebezium || spec.Subject != "" || spec.Values == protocol.JSONValues:
 	case v.objects > 0:
 		return say(v.objects, "are JSON without a schema, and stay bytes in the column _raw. For typed columns, use --values json.")
-	case v.connect > 0 && t.Level < protocol.OttlaVersion3:
-		return say(v.connect, "are Kafka Connect's JSON, and stay bytes in the column _raw. For typed columns, create the table again.")
 	}
 	return ""
 }

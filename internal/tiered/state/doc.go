@@ -25,7 +25,7 @@
 //   - A gap between the store and the disk is reported, and moves no bound.
 //   - While segments are copied, only the store is compacted. Otherwise only the disks are.
 //
-// Apache Kafka and release 0.9.0 know neither the bounds nor fencing. While such a broker is
+// Apache Kafka knows neither the bounds nor fencing. While one of its brokers is
 // registered, records about segments carry no epoch, so that all brokers see the same segments, and
 // there is no grace time.
 package state

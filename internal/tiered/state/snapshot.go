@@ -45,7 +45,7 @@ func (p *Partition) Restore(part *Snapshot) {
 	}
 }
 
-// Echoes returns the updates for brokers that know no snapshots: Apache Kafka and release 0.9.0. To
+// Echoes returns the updates for the brokers of Apache Kafka, which know no snapshots. To
 // them a snapshot only announces its segments, and they have skipped the updates that came before.
 // So p must have applied all records up to the snapshot's last segment. A later update may overtake
 // an echo, since states only rise.
@@ -58,7 +58,6 @@ func (p *Partition) Echoes(of *Snapshot) (echoes []Record) {
 			echo(s, to)
 		}
 	}
-	// Release 0.9.0 raises the log start if a segment is deleted before it knows the replacement.
 	// Of the segments that begin a leader epoch, Apache Kafka reads the one that was completed
 	// last. So those that are newer than the snapshot are echoed too.
 	copied := slices.DeleteFunc(p.Segments(), func(s *Segment) bool { return s.State != Copied || p.isEnclosed(s) })

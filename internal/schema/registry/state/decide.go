@@ -45,8 +45,8 @@ type Command struct {
 	Force      bool        `json:"force,omitempty"`
 	Recursive  bool        `json:"recursive,omitempty"`
 	Principal  string      `json:"principal,omitempty"` // of the client
-	// AllowUnparsable is always set. Without it, a leader of the previous release imports no text that
-	// it cannot parse.
+	// AllowUnparsable is always set. Without it, a leader of the previous release imports no text
+	// that it cannot parse.
 	AllowUnparsable bool `json:"allowUnparsable,omitempty"`
 
 	// LeastID is the lowest id that a new schema may get. The leader sets it: see [ClockID].
