@@ -225,7 +225,7 @@ func TestWithoutRegistry(t *testing.T) {
 		t.Errorf("consume prints %q, and %q", out, notes)
 	}
 	n.expect("", "schema list", cli.ExitFailed, "runs no schema registry .set ottla.schema.registry.listener")
-	if out := n.expect("", "export", cli.ExitDone) + n.expect("", "backup -", cli.ExitDone, `"version": 1,`); strings.Contains(out, "schema") {
+	if out := n.expect("", "export", cli.ExitDone) + n.expect("", "backup -", cli.ExitDone, `"version": 2,`); strings.Contains(out, "schema") {
 		t.Errorf("export or backup names schemas:\n%s", out)
 	}
 }

@@ -12,8 +12,7 @@ import (
 	"ottla/internal/base/textfile"
 )
 
-// Version is the latest version of the format. Version 2 has added the schema registry. A backup
-// without it is written as version 1, which earlier releases can restore.
+// Version is the version of the format that is written. Version 1 lacks the schema registry.
 const Version = 2
 
 const formatName = "ottla-backup"
@@ -43,11 +42,7 @@ func (b *Backup) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode the backup: %w", err)
 	}
-	version := Version
-	if b.Registry == nil {
-		version = 1
-	}
-	data, err := json.MarshalIndent(envelope{formatName, version, sum, contents}, "", " ")
+	data, err := json.MarshalIndent(envelope{formatName, Version, sum, contents}, "", " ")
 	return append(data, '\n'), err
 }
 
