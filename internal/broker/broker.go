@@ -60,7 +60,7 @@ type Services struct {
 	Load         *report.Load
 	Symptoms     *symptoms.Monitor
 	Reach        *reach.Checker
-	Usage        *usage.Ledger
+	Usage        *usage.Recorder
 	Telemetry    *clientmetrics.Receiver
 	SchemasLog   *hosting.SchemasLog // also without a registry, for those of other brokers
 	Schemas      *registry.Registry  // nil without a schema registry

@@ -39,8 +39,8 @@ func TestTopicsBeyondTheLimitAreLoaded(t *testing.T) {
 		if refused.ErrorCode != kerr.PolicyViolation.Code || !strings.Contains(*refused.ErrorMessage, "ottla.memory.partitions.bytes") {
 			t.Errorf("got %+v", refused)
 		}
-		if u := b.View().Ledgers[capacity.Partitions].Usage(); u.Used != 21*metadata.ReplicaBytes || u.Refusals != 1 {
-			t.Errorf("the ledger has %+v", u)
+		if u := b.View().Trackers[capacity.Partitions].Usage(); u.Used != 21*metadata.ReplicaBytes || u.Refusals != 1 {
+			t.Errorf("the tracker has %+v", u)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // fill charges claims of one byte until one is refused, and returns how many were admitted.
-func fill(l *Ledger, principal string, existing bool) (n int64) {
+func fill(l *Tracker, principal string, existing bool) (n int64) {
 	for ; l.Admit(Claim{principal, 1, existing}) == nil; n++ {
 		l.Charge(principal, 1)
 	}
@@ -37,7 +37,7 @@ func TestSharesLeaveASixth(t *testing.T) {
 }
 
 func TestFullPrincipalLeavesRoom(t *testing.T) {
-	l := NewLedger(Groups, 6400)
+	l := NewTracker(Groups, 6400)
 	expect(t, "a lone principal", fill(l, "a", false), 4800)
 	expect(t, "its existing ids", fill(l, "a", true), 800)
 	expect(t, "the next principal", fill(l, "b", false), 600)
@@ -54,7 +54,7 @@ func TestFullPrincipalLeavesRoom(t *testing.T) {
 }
 
 func TestStateBeyondTheLimitLocksNobodyElseOut(t *testing.T) {
-	l := NewLedger(Groups, 6400)
+	l := NewTracker(Groups, 6400)
 	l.Replace(maps.All(map[string]int64{"User:a": 64000}))
 	expect(t, "another principal", fill(l, "User:b", false), 600)
 	if err := l.Admit(Claim{Principal: "User:a"}); err != nil {
@@ -67,7 +67,7 @@ func TestStateBeyondTheLimitLocksNobodyElseOut(t *testing.T) {
 }
 
 func TestFailoverFits(t *testing.T) {
-	l := NewLedger(Groups, 6400)
+	l := NewTracker(Groups, 6400)
 	l.SetPortion(1, 4)
 	expect(t, "with a quarter of the partitions", fill(l, "a", false), 1200)
 	l.Charge("a", 3*1200)
@@ -81,7 +81,7 @@ func TestKeysOverrideShares(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := NewLedgers(c, 1<<30)
+	all := NewTrackers(c, 1<<30)
 	expect(t, "the default", all[Groups].Usage().Limit, 64<<20)
 	for kind := range stateKinds {
 		all.Configure(c.WithDynamic(nil, map[string]string{kind.Key(): "9223372036854775807"}), 1<<30)

@@ -1,7 +1,7 @@
 // Package capacity divides a node's memory among the kinds of state that clients can create, and
 // decides whether a principal may create more.
 //
-// Read the table in this file, then [Claim.Check] for the rule, then [Ledger].
+// Read the table in this file, then [Claim.Check] for the rule, then [Tracker].
 //
 // What always holds:
 //
@@ -16,8 +16,8 @@ import "ottla/internal/config"
 // A Kind is a use of memory that has a limit of its own.
 type Kind int
 
-// The kinds of state, which have a [Ledger], and then the pools, which their users bound by waiting
-// or by evicting.
+// The kinds of state, which have a [Tracker], and then the pools, which their users bound by
+// waiting or by evicting.
 const (
 	Groups       Kind = iota // of all types, with their committed offsets
 	Members                  // of groups, with subscriptions and assignments
@@ -41,7 +41,7 @@ const (
 
 // kinds is the division of the memory limit. With the requests of other nodes, which get an eighth
 // on top of Requests, the shares add up to five sixths. The rest is for the garbage collector,
-// stacks and buffers. Room for a failover is inside each share: see [Ledger.SetPortion].
+// stacks and buffers. Room for a failover is inside each share: see [Tracker.SetPortion].
 //
 // Tables come out of that rest, so that a broker without them gives up nothing.
 var kinds = [...]struct {

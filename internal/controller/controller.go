@@ -69,10 +69,10 @@ type Options struct {
 	// Voters returns the node ids of the controllers that vote. It must not block. nil: only this
 	// one does.
 	Voters func() []int32
-	// Limits are this node's memory for the metadata; zero for no limit. Ledgers count the requests
-	// that a limit refuses, and may be zero.
-	Limits  protocol.MemoryLimits
-	Ledgers capacity.Ledgers
+	// Limits are this node's memory for the metadata; zero for no limit. Trackers count the
+	// requests that a limit refuses, and may be zero.
+	Limits   protocol.MemoryLimits
+	Trackers capacity.Trackers
 	// Audit gets the changes that requests make. It may be nil.
 	Audit audit.Recorder
 	// OnFailure is called once if the controller cannot go on: the metadata log cannot be read, or

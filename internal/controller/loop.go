@@ -75,7 +75,7 @@ func newLoop(o Options, c *Controller) *loop {
 		world: world{
 			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random, recoveries: recoveries{},
 			sessions: newSessions(o.Config.Duration("broker.session.timeout.ms")), connected: o.Connected, voters: o.Voters,
-			memory: nodeMemory{own: o.Limits, ledgers: o.Ledgers},
+			memory: nodeMemory{own: o.Limits, trackers: o.Trackers},
 		},
 		idle:   timer{interval: o.Config.Duration("metadata.max.idle.interval.ms")},
 		tokens: timer{interval: o.Config.Duration("delegation.token.expiry.check.interval.ms")},

@@ -28,9 +28,9 @@ const (
 
 // nodeMemory is what the controller knows of the memory of the nodes.
 type nodeMemory struct {
-	own     protocol.MemoryLimits           // the other controllers are taken to have as much
-	brokers map[int32]protocol.MemoryLimits // by their last heartbeats to this node
-	ledgers capacity.Ledgers                // of this node, which count the refusals
+	own      protocol.MemoryLimits           // the other controllers are taken to have as much
+	brokers  map[int32]protocol.MemoryLimits // by their last heartbeats to this node
+	trackers capacity.Trackers               // of this node, which count the refusals
 }
 
 func (m *nodeMemory) noteBroker(id int32, limits protocol.MemoryLimits) {
@@ -92,7 +92,7 @@ func (t *turn) withinShare(claim capacity.Claim, change func()) error {
 		node, limit := t.limitOf(p)
 		if err := claim.Check(p.Kind, limit, before.Usage(p)); err != nil {
 			*t = unchanged
-			t.memory.ledgers[p.Kind].NoteRefusal(claim.Principal)
+			t.memory.trackers[p.Kind].NoteRefusal(claim.Principal)
 			return refuse(kerr.PolicyViolation, "On node %d, %v.", node, err)
 		}
 	}

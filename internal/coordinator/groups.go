@@ -36,8 +36,8 @@ type Options struct {
 	LogUnconfirmed UnconfirmedLog
 	// LogRefusal logs a refusal at a memory limit. It must not block, and may be nil.
 	LogRefusal func(runner.Refusal)
-	// Ledgers limit the memory of groups and transactional ids; the zero value sets no limits.
-	Ledgers capacity.Ledgers
+	// Trackers limit the memory of groups and transactional ids; the zero value sets no limits.
+	Trackers capacity.Trackers
 	// CreateTopics makes the internal topics of streams groups. Only [Groups] needs it.
 	CreateTopics TopicCreator
 	// MeasureLogs asks the leaders of partitions for their ranges, until ctx ends. Only [Groups]
@@ -91,7 +91,7 @@ func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
 	g.shareChanges, g.hold = newCourier(g.holdAndChange), o.Hold
 	g.runner = runner.New(runner.Options[group.Op]{
 		NodeID: o.NodeID, Topic: records.GroupTopic, Find: o.Log, Decode: records.DecodeGroup, Perform: g.perform, Writes: group.Op.Writes, Settings: settingsOf(o.Config), Logger: o.Logger,
-		Ledgers: o.Ledgers, Kinds: group.Kinds[:], IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
+		Trackers: o.Trackers, Kinds: group.Kinds[:], IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
 		New: func(img *metadata.Image, c *config.Config, a *capacity.Account) runner.Machine[group.Op] {
 			return group.New(img, c, a)
 		},

@@ -28,13 +28,13 @@ import (
 
 // A broker is a group coordinator over logs in memory.
 type broker struct {
-	logged  strings.Builder
-	t       *testing.T
-	groups  *Groups
-	ledgers capacity.Ledgers
-	logs    []*memlog.Log
-	image   *metadata.Image
-	found   func() // called when the coordinator looks for a log; may be nil
+	logged   strings.Builder
+	t        *testing.T
+	groups   *Groups
+	trackers capacity.Trackers
+	logs     []*memlog.Log
+	image    *metadata.Image
+	found    func() // called when the coordinator looks for a log; may be nil
 }
 
 // patience is how long operations wait for a partition that has begun to load.
@@ -59,8 +59,8 @@ func newBroker(t *testing.T, set ...string) *broker {
 		b.logs = append(b.logs, &memlog.Log{})
 	}
 	c := parse(t, set...)
-	b.ledgers = capacity.NewLedgers(c, 1<<30)
-	b.groups = NewGroups(Options{NodeID: 1, Config: c, Ledgers: b.ledgers, Logger: slog.New(slog.NewTextHandler(&b.logged, nil)),
+	b.trackers = capacity.NewTrackers(c, 1<<30)
+	b.groups = NewGroups(Options{NodeID: 1, Config: c, Trackers: b.trackers, Logger: slog.New(slog.NewTextHandler(&b.logged, nil)),
 		LogUnconfirmed: func(client *auth.Session, err error) { fmt.Fprintln(&b.logged, client.ClientID, err) },
 		Log: func(_ uuid.UUID, p int32) (runner.Log, error) {
 			if b.found != nil {

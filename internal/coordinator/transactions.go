@@ -64,7 +64,7 @@ func NewTransactions(o TransactionOptions) *Transactions {
 	t.runner = runner.New(runner.Options[txn.Op]{
 		NodeID: o.NodeID, Topic: records.TransactionTopic, Find: o.Log, Decode: records.DecodeTransaction, Perform: t.perform, Writes: txn.Op.Writes,
 		Settings: transactionSettings(o.Config), Logger: o.Logger,
-		Ledgers: o.Ledgers, Kinds: []capacity.Kind{capacity.Transactions}, IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
+		Trackers: o.Trackers, Kinds: []capacity.Kind{capacity.Transactions}, IsHarmless: isHarmless, LogRefusal: o.LogRefusal,
 		New: func(img *metadata.Image, c *config.Config, a *capacity.Account) runner.Machine[txn.Op] {
 			return txn.New(img, c, a)
 		},

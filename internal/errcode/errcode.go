@@ -148,7 +148,7 @@ func replicaError(err error) *kerr.Error {
 		return kerr.KafkaStorageError
 	case Is[*replica.ReadOnlyError](err):
 		return kerr.PolicyViolation
-	case Is[*tiered.LedgerError](err):
+	case Is[*tiered.RemoteMetadataError](err):
 		return kerr.RequestTimedOut
 	}
 	return nil

@@ -76,7 +76,7 @@ var errorCodes = []struct {
 	{"record.UnsupportedCodecError", &record.UnsupportedCodecError{}, kerr.UnsupportedCompressionType},
 
 	{"tiered.StoreError", &tiered.StoreError{Err: context.DeadlineExceeded}, kerr.KafkaStorageError},
-	{"tiered.LedgerError", &tiered.LedgerError{Err: kerr.UnknownTopicOrPartition}, kerr.RequestTimedOut},
+	{"tiered.RemoteMetadataError", &tiered.RemoteMetadataError{Err: kerr.UnknownTopicOrPartition}, kerr.RequestTimedOut},
 	{"tiered.MissingError", &tiered.MissingError{}, kerr.KafkaStorageError},
 	{"tiered.ErrNotCached", tiered.ErrNotCached, kerr.KafkaStorageError},
 

@@ -60,7 +60,7 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 	logger, users := n.loggers.Named("registry"), security.NewRegistryUsers(n.consoleUsers, n.certs)
 	listener, scheme := users.Secure(netutil.LimitListener(plain, registryConnections))
 	b.schemaRegistryURL = scheme + "://" + plain.Addr().String()
-	b.Schemas = registry.New(b.SchemasLog, registry.Memory{Stored: n.view.Ledgers[capacity.Schemas], Budget: n.schemaBudget}, logger)
+	b.Schemas = registry.New(b.SchemasLog, registry.Memory{Stored: n.view.Trackers[capacity.Schemas], Budget: n.schemaBudget}, logger)
 	b.Validator = validate.New(b.Schemas)
 	register := auth.Write
 	if strings.EqualFold(n.view.Static.String("ottla.schema.registry.register.operation"), "Alter") {

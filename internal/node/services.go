@@ -140,7 +140,7 @@ func (b *brokerRole) cluster() hosting.Cluster {
 func (b *brokerRole) coordinatorOptions() coordinator.Options {
 	n := b.node
 	return coordinator.Options{
-		NodeID: n.view.NodeID, Config: n.view.Static, Authorize: n.authorizer.Allows, Ledgers: n.view.Ledgers, Logger: n.loggers.Named("coordinator"),
+		NodeID: n.view.NodeID, Config: n.view.Static, Authorize: n.authorizer.Allows, Trackers: n.view.Trackers, Logger: n.loggers.Named("coordinator"),
 		LogUnconfirmed: func(client *auth.Session, err error) {
 			n.listeners.Server.Note(transport.UnconfirmedCoordinator, client, "error", err)
 		},
@@ -236,7 +236,7 @@ func (b *brokerRole) startClientMetrics(context.Context) (service, error) {
 }
 
 func (b *brokerRole) startUsage(context.Context) (service, error) {
-	b.Usage = usage.NewLedger()
+	b.Usage = usage.NewRecorder()
 	return service{name: "account for the load", run: b.Usage.Run}, nil
 }
 

@@ -274,8 +274,8 @@ func (c *claim) verifyStored(ctx context.Context, s *Segment) error {
 
 // HasSegments reports whether segments of any partition are recorded as copied. It reads all
 // of the topic, which must exist.
-func (l *Ledger) HasSegments(ctx context.Context) (bool, error) {
-	ends, err := kadm.NewClient(l.client).ListEndOffsets(ctx, records.RemoteTopic)
+func (m *RemoteMetadata) HasSegments(ctx context.Context) (bool, error) {
+	ends, err := kadm.NewClient(m.client).ListEndOffsets(ctx, records.RemoteTopic)
 	if err = cmp.Or(err, ends.Error()); err != nil {
 		return false, fmt.Errorf("find the end of %s: %w", records.RemoteTopic, err)
 	}
@@ -283,9 +283,9 @@ func (l *Ledger) HasSegments(ctx context.Context) (bool, error) {
 		if end.Offset == 0 {
 			continue
 		}
-		if err := l.awaitAll(ctx, n); err != nil {
+		if err := m.awaitAll(ctx, n); err != nil {
 			return false, err
 		}
 	}
-	return slices.ContainsFunc(l.keys(), func(p topicpartition.ByID) bool { return l.size(p) > 0 }), nil
+	return slices.ContainsFunc(m.keys(), func(p topicpartition.ByID) bool { return m.size(p) > 0 }), nil
 }

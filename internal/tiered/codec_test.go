@@ -104,20 +104,20 @@ func BenchmarkReplay(b *testing.B) {
 	const segments = 1_000_000
 	for _, partitions := range []int{1, 10_000} {
 		b.Run(fmt.Sprint("partitions=", partitions), func(b *testing.B) {
-			var ledger []*kgo.Record
+			var written []*kgo.Record
 			for i := range segments {
 				s := Segment{SegmentName: sampleName, Size: 1 << 30}
 				s.Partition, s.ID, s.BaseOffset = int32(i%partitions), uuid.Random(), int64(i/partitions)*1000
 				s.LastOffset, s.Epochs = s.BaseOffset+999, []state.EpochStart{{Offset: s.BaseOffset}}
-				ledger = append(ledger, encodeRecord(&state.Record{Kind: state.Announce, Segment: s}, 1))
+				written = append(written, encodeRecord(&state.Record{Kind: state.Announce, Segment: s}, 1))
 				s.State = state.Copied
-				ledger = append(ledger, encodeRecord(&state.Record{Kind: state.Update, Segment: s}, 1))
+				written = append(written, encodeRecord(&state.Record{Kind: state.Update, Segment: s}, 1))
 			}
 			var c *Catalog
 			before := liveBytes()
 			for b.Loop() {
 				c = NewCatalog()
-				for _, in := range ledger {
+				for _, in := range written {
 					e, err := decodeEntry(in)
 					if err != nil {
 						b.Fatal(err)
@@ -126,10 +126,10 @@ func BenchmarkReplay(b *testing.B) {
 				}
 			}
 			b.ReportMetric((liveBytes()-before)/1e6, "MB")
-			if got, want := c.size(c.keys()[0]), int64(len(ledger)/2/partitions)<<30; got != want {
+			if got, want := c.size(c.keys()[0]), int64(len(written)/2/partitions)<<30; got != want {
 				b.Errorf("a partition has %d bytes, want %d", got, want)
 			}
-			runtime.KeepAlive(ledger)
+			runtime.KeepAlive(written)
 		})
 	}
 }

@@ -64,7 +64,7 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 		return err
 	}
 	r := round{Tier: t, ctx: ctx, log: log, writer: t.writerOf(log, replica.LeaderEpoch), path: path, chosen: time.Now()}
-	r.floor = query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.BoundsIn(log.Epochs()).Floor })
+	r.floor = query(t.o.RemoteMetadata.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.BoundsIn(log.Epochs()).Floor })
 	if t.o.Barrier(ctx) != nil { // readers get a compacted copy as soon as it is recorded
 		return errUnconfirmed
 	}
@@ -87,13 +87,13 @@ func (t *Tier) forgetEpochs(r Replica) error {
 		return nil
 	}
 	s := t.snapshot(r)
-	return r.Log.ForgetRemoteEpochs(query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) int64 { return p.EpochsNeededFrom(s) }))
+	return r.Log.ForgetRemoteEpochs(query(t.o.RemoteMetadata.Catalog, partitionOf(r.Log), func(p *state.Partition) int64 { return p.EpochsNeededFrom(s) }))
 }
 
 // withoutOpenTxns returns the first segments of a path, as far as all their transactions end in the
 // store. An unclean election would abort the others, after they had replaced values.
 func (t *Tier) withoutOpenTxns(ctx context.Context, log *storage.Log, path []*Segment) ([]*Segment, error) {
-	rest, _ := t.o.Ledger.path(partitionOf(log), path[len(path)-1].EndIn(log.Epochs())-1, log.Epochs())
+	rest, _ := t.o.RemoteMetadata.path(partitionOf(log), path[len(path)-1].EndIn(log.Epochs())-1, log.Epochs())
 	if len(rest) == 0 { // deleted meanwhile
 		return nil, nil
 	}

@@ -17,14 +17,14 @@ import (
 // copiedTo returns the offset up to which the store stands in for a log's segments.
 func (t *Tier) copiedTo(log *storage.Log) int64 {
 	r := t.snapshot(Replica{Log: log})
-	return query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.CopiedTo(r) })
+	return query(t.o.RemoteMetadata.Catalog, partitionOf(log), func(p *state.Partition) int64 { return p.CopiedTo(r) })
 }
 
 // copyDue copies the sealed segments from an offset on that can change no more. It stops when the
 // log's settings change.
 func (t *Tier) copyDue(ctx context.Context, r Replica, from int64) error {
 	for log := r.Log; log.Config() == r.Config; {
-		if s := t.o.Ledger.find(partitionOf(log), from, log.Epochs()); s != nil && s.NewestEpoch() > r.LeaderEpoch {
+		if s := t.o.RemoteMetadata.find(partitionOf(log), from, log.Epochs()); s != nil && s.NewestEpoch() > r.LeaderEpoch {
 			return nil // a successor has compacted these records, and would delete another copy
 		}
 		if copied, err := t.copyNext(ctx, r, from); err != nil || !copied {
@@ -105,7 +105,7 @@ func (t *Tier) copy(ctx context.Context, log *storage.Log, w writer, e *storage.
 	if err == nil {
 		// After an error here nothing may be deleted: others may have read that the segment is
 		// there, and have deleted theirs.
-		if err := w.record(ctx, s, state.Copied); err != nil || t.o.Ledger.stateOf(s) == state.Copied {
+		if err := w.record(ctx, s, state.Copied); err != nil || t.o.RemoteMetadata.stateOf(s) == state.Copied {
 			return err
 		}
 		err = cmp.Or(w.check(), errors.New("it was deleted meanwhile"))
@@ -132,7 +132,7 @@ func (t *Tier) upload(ctx context.Context, log *storage.Log, epoch int32, s *Seg
 }
 
 func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
-	manifest, indexes, err := newManifest(s, t.o.Ledger.broker, &e.Indexes)
+	manifest, indexes, err := newManifest(s, t.o.RemoteMetadata.broker, &e.Indexes)
 	if err != nil {
 		return err
 	}

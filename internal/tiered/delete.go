@@ -38,14 +38,14 @@ func (t *Tier) carryOut(ctx context.Context, w writer, d state.Deletion, holds f
 // delete records a segment as Deleting, and removes its objects if the state machine allows that.
 // It is the only place that does. The topic's settings go with the last segment of a partition.
 func (t *Tier) delete(ctx context.Context, w writer, s *Segment) error {
-	if t.o.Ledger.stateOf(s) < state.Deleting {
+	if t.o.RemoteMetadata.stateOf(s) < state.Deleting {
 		if err := w.record(ctx, s, state.Deleting); err != nil {
 			return err
 		}
 	}
 	var removable, forgotten, last bool
 	grace := t.grace()
-	t.o.Ledger.view(s.Key(), func(p *state.Partition) {
+	t.o.RemoteMetadata.view(s.Key(), func(p *state.Partition) {
 		removable = p.MayRemove(s.ID, grace, time.Now().UnixMilli())
 		forgotten = p.StateOf(s.ID) == state.Deleted // an upload may have ended after that
 		last = p.Len() == 0 || p.Len() == 1 && removable

@@ -9,14 +9,14 @@
 //
 // Package state makes the decisions, and lists their invariants. Read it first, and then:
 //
-//   - the records: codec.go, ledger.go, cursor.go, catalog.go, writer.go
+//   - the records: codec.go, remote_metadata.go, cursor.go, catalog.go, writer.go
 //   - deleting obsolete records: snapshot.go and snapshot_codec.go
 //   - a pass: tier.go and replica.go; then copy.go, delete.go and compact.go. claim.go checks that
 //     the store is this cluster's, and pass.go confirms the settings
 //   - DeleteRecords and its undoing: start.go
 //   - reading: reader.go, with contents.go and extent.go. shelf.go and trail.go decide which
 //     extents stay cached, and cache.go with cache_*.go where
-//   - a leader that lacks records, or a lost ledger: recover.go, rescan.go
+//   - a leader that lacks records, or lost remote metadata: recover.go, rescan.go
 //
 // # Invariants
 //
@@ -31,7 +31,7 @@
 // The slot of Tier.compacting is held for a whole round of remote compaction, across the barrier
 // and the calls to the store. It is taken before any lock. One goroutine at a time copies or
 // deletes a partition's segments (Tier.begin); a pass skips a busy partition. The mutexes named mu
-// guard memory only, and span no file or network call. The Ledger's comes before the Catalog's,
-// and a shelf's before the cache's. A download holds cache.allocating while it waits for space. A
-// cacheDir's slot tidying is held over one call to its disk.
+// guard memory only, and span no file or network call. That of RemoteMetadata comes before the
+// Catalog's, and a shelf's before the cache's. A download holds cache.allocating while it waits for
+// space. A cacheDir's slot tidying is held over one call to its disk.
 package tiered

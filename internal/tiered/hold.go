@@ -13,7 +13,7 @@ func (t *Tier) noteHeldBack(r Replica, s *state.Replica, plan *state.Plan) {
 	var retention, compaction int64
 	now := time.Now()
 	if r.Hold.IsNeeded() && r.Leads {
-		t.o.Ledger.view(partitionOf(r.Log), func(p *state.Partition) { retention, compaction = p.DueWithoutHold(*s, now.UnixMilli()) })
+		t.o.RemoteMetadata.view(partitionOf(r.Log), func(p *state.Partition) { retention, compaction = p.DueWithoutHold(*s, now.UnixMilli()) })
 	}
 	r.Hold.Note(storage.Retention, retention, now)
 	if !plan.CompactDisk { // else the log's own compaction notes it

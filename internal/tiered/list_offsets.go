@@ -8,8 +8,9 @@ import (
 )
 
 // CopiedTo returns the first offset of a log that remote storage does not have. loaded is false
-// until the Ledger was read to its end in the given leader epoch or a later one. Before that the
-// Catalog may lack segments, and no response may rest on it. The call then has it read soon.
+// until the remote metadata was read to its end in the given leader epoch or a later one. Before
+// that the Catalog may lack segments, and no response may rest on it. The call then has it read
+// soon.
 func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded bool) {
 	if t.isLoaded(partitionOf(log), epoch) {
 		return t.copiedTo(log), true
@@ -22,7 +23,7 @@ func (t *Tier) CopiedTo(log *storage.Log, epoch int32) (offset int64, loaded boo
 // store. loaded is as for [Tier.CopiedTo].
 func (t *Tier) Has(log *storage.Log, epoch int32, from, to int64) (has, loaded bool) {
 	_, loaded = t.CopiedTo(log, epoch)
-	_, end := t.o.Ledger.path(partitionOf(log), from, log.Epochs())
+	_, end := t.o.RemoteMetadata.path(partitionOf(log), from, log.Epochs())
 	return loaded && end >= to, loaded
 }
 

@@ -22,7 +22,7 @@ func isSnapshotDue(log *storage.Log) bool {
 // Compaction may have removed transaction markers behind an earlier one. So a follower that has yet
 // to reach the last one still lacks its producers afterwards, until a later call.
 func (t *Tier) restoreProducers(ctx context.Context, log *storage.Log) error {
-	path, _ := t.o.Ledger.path(partitionOf(log), log.LocalStart()-1, log.Epochs())
+	path, _ := t.o.RemoteMetadata.path(partitionOf(log), log.LocalStart()-1, log.Epochs())
 	for _, s := range slices.Backward(path) {
 		next := s.LastOffset + 1
 		if s.EndIn(log.Epochs()) < next { // after an unclean election the log has other records there

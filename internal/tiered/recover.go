@@ -53,15 +53,15 @@ func (t *Tier) Fence(log *storage.Log, epoch int32) (storedTo int64, err error) 
 	key := partitionOf(log)
 	found := t.recoveries.get(recoveryKey{partition: key, epoch: epoch, fenceOnly: true}, 1, func(ctx context.Context) (recovery, error) {
 		err := t.fence(ctx, log, epoch)
-		return recovery{next: query(t.o.Ledger.Catalog, key, (*state.Partition).StoredTo)}, err
+		return recovery{next: query(t.o.RemoteMetadata.Catalog, key, (*state.Partition).StoredTo)}, err
 	}, func() {})
 	r, err := t.recoveries.take(found)
 	return r.next, err
 }
 
-// fence reads the Ledger to its end, and records a leader that does not serve yet.
+// fence reads the remote metadata to its end, and records a leader that does not serve yet.
 func (t *Tier) fence(ctx context.Context, log *storage.Log, epoch int32) error {
-	if err := t.o.Ledger.Await(ctx, partitionOf(log)); err != nil {
+	if err := t.o.RemoteMetadata.Await(ctx, partitionOf(log)); err != nil {
 		return err
 	}
 	return t.writerOf(log, epoch).lead(ctx, false)
@@ -80,16 +80,17 @@ func (t *Tier) recover(ctx context.Context, log *storage.Log, epoch int32, mirro
 	lacks := func(p *state.Partition) bool {
 		return isEmpty(log) || p.IsAheadOf(log.Epochs(), log.StartOffset(), log.End().Offset, log.Epochs().Latest())
 	}
-	// The Ledger may have lost records too, so the store has the last word. But a log that lacks
-	// nothing by the Ledger does not wait for a store that is down: each crash would be an outage.
-	if query(t.o.Ledger.Catalog, key, lacks) || t.claim.isReachable(ctx) {
+	// The remote metadata may have lost records too, so the store has the last word. But a log that
+	// lacks nothing according to the remote metadata does not wait for a store that is down: each
+	// crash would be an outage.
+	if query(t.o.RemoteMetadata.Catalog, key, lacks) || t.claim.isReachable(ctx) {
 		if err := t.recordStored(ctx, log, w, isEmpty(log)); err != nil {
 			return r, err
 		}
 	}
 	var newest *Segment
 	var floor int64
-	t.o.Ledger.view(key, func(p *state.Partition) {
+	t.o.RemoteMetadata.view(key, func(p *state.Partition) {
 		if floor = p.BoundsIn(log.Epochs()).Floor; lacks(p) {
 			newest = p.Newest()
 		}
@@ -126,11 +127,11 @@ func (t *Tier) storedLog(ctx context.Context, log *storage.Log, w writer, newest
 	}
 	lineage := earlyEpochs{epochs}
 	var start int64
-	t.o.Ledger.view(key, func(p *state.Partition) {
+	t.o.RemoteMetadata.view(key, func(p *state.Partition) {
 		start = max(p.BoundsIn(lineage).Floor, cmp.Or(p.After(-1, lineage), newest).BaseOffset)
 	})
 	for {
-		path, next := t.o.Ledger.path(key, min(start, newest.BaseOffset), lineage)
+		path, next := t.o.RemoteMetadata.path(key, min(start, newest.BaseOffset), lineage)
 		if next <= newest.LastOffset {
 			if err := t.bridge(ctx, log, w, path, next, lineage); err != nil {
 				return r, err
@@ -161,7 +162,7 @@ func (e earlyEpochs) Skips(epoch int32) bool { return epoch < e.Latest() && e.Ca
 // The leader epochs of a restored topic begin at laterEpochs. A partition that came so far by
 // elections, or whose restore is over, differs in that a leader has served it.
 func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32) error {
-	if epoch < laterEpochs || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).HasServed) {
+	if epoch < laterEpochs || query(t.o.RemoteMetadata.Catalog, partitionOf(log), (*state.Partition).HasServed) {
 		return nil
 	}
 	of := SegmentName{Topic: log.Topic(), TopicID: log.TopicID()}
@@ -176,7 +177,7 @@ func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32)
 // ends and the store has none. Readers pass over it, as where compaction has left nothing. It
 // aborts the transactions whose markers may have been there: nobody knows if they were committed.
 func (t *Tier) bridge(ctx context.Context, log *storage.Log, w writer, path []*Segment, from int64, lineage state.Lineage) error {
-	behind := query(t.o.Ledger.Catalog, partitionOf(log), func(p *state.Partition) *Segment { return p.After(from, lineage) })
+	behind := query(t.o.RemoteMetadata.Catalog, partitionOf(log), func(p *state.Partition) *Segment { return p.After(from, lineage) })
 	if behind == nil {
 		return fmt.Errorf("%s: no segment in remote storage continues at offset %d", log.TopicPartition(), from)
 	}

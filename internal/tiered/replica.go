@@ -73,7 +73,7 @@ func (t *Tier) plan(r Replica) (state.Plan, error) {
 	if err != nil {
 		return state.Plan{}, err
 	}
-	plan := query(t.o.Ledger.Catalog, partitionOf(r.Log), func(p *state.Partition) state.Plan { return p.Next(s, time.Now().UnixMilli()) })
+	plan := query(t.o.RemoteMetadata.Catalog, partitionOf(r.Log), func(p *state.Partition) state.Plan { return p.Next(s, time.Now().UnixMilli()) })
 	t.noteHeldBack(r, s, &plan)
 	return plan, nil
 }
@@ -194,7 +194,7 @@ func (t *Tier) syncStore(ctx context.Context, r Replica, plan state.Plan) (_ sta
 			return plan, err
 		}
 	}
-	if t.o.Ledger.size(partitionOf(log)) > 0 { // else there is nothing yet that they would belong to
+	if t.o.RemoteMetadata.size(partitionOf(log)) > 0 { // else there is nothing yet that they would belong to
 		err = t.keepSettings(ctx, log, r.LeaderEpoch)
 	}
 	if err == nil && plan.Copy && !log.Producers().NeedsSnapshot() { // a copy would have an incomplete snapshot

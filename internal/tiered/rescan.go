@@ -18,11 +18,11 @@ import (
 // __remote_log_metadata may be lost, alone or with its cluster, and an unclean election costs it
 // its last records. This file records again what the store itself says of a partition.
 
-// recordStored records the whole segments in the store that the Ledger lacks. It also completes
-// those that it has only announced. restoring says that the log is lost too.
+// recordStored records the whole segments in the store that the remote metadata lacks. It also
+// completes those that it has only announced. restoring says that the log is lost too.
 func (t *Tier) recordStored(ctx context.Context, log *storage.Log, w writer, restoring bool) error {
 	settled := map[uuid.UUID]bool{}
-	t.o.Ledger.view(w.name.Key(), func(p *state.Partition) {
+	t.o.RemoteMetadata.view(w.name.Key(), func(p *state.Partition) {
 		for _, s := range p.Segments() {
 			settled[s.ID] = !p.MayComplete(s, log.Epochs(), log.End().Offset, log.Epochs().Latest())
 		}
@@ -58,7 +58,7 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, w writer, res
 			s.Arrived = time.Now().UnixMilli()
 		}
 		if _, announced := settled[s.ID]; !announced { // without an epoch: this leader has not copied it
-			if err := t.o.Ledger.write(ctx, state.Record{Kind: state.Announce, Epoch: state.NoEpoch, Segment: *s}); err != nil {
+			if err := t.o.RemoteMetadata.write(ctx, state.Record{Kind: state.Announce, Epoch: state.NoEpoch, Segment: *s}); err != nil {
 				return err
 			}
 		}
@@ -90,7 +90,7 @@ func (t *Tier) readWhole(ctx context.Context, name SegmentName, sizes map[string
 }
 
 // recordStoredStart records the log start offset that is stored with the topic's settings, unless
-// the Ledger has one. endOf returns where the log's records up to a leader epoch end.
+// the remote metadata has one. endOf returns where the log's records up to a leader epoch end.
 func (t *Tier) recordStoredStart(ctx context.Context, w writer, endOf func(epoch int32) int64) error {
 	b := w.bounds()
 	if b.Version > 0 {

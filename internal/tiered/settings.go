@@ -36,7 +36,7 @@ func (t *Tier) keepSettings(ctx context.Context, log *storage.Log, epoch int32) 
 	p := partitionOf(log)
 	settings := t.o.Settings(p.TopicID)
 	settings.LeaderEpoch = epoch
-	settings.LogStart = query(t.o.Ledger.Catalog, p, func(p *state.Partition) int64 { return p.BoundsIn(log.Epochs()).Start })
+	settings.LogStart = query(t.o.RemoteMetadata.Catalog, p, func(p *state.Partition) int64 { return p.BoundsIn(log.Epochs()).Start })
 	b, err := json.Marshal(settings)
 	if err != nil || settings.Partitions == 0 { // it is being deleted
 		return err

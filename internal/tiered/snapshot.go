@@ -14,8 +14,8 @@ import (
 // by. So the leader of each of its partitions appends a snapshot of the states now and then, and
 // deletes the records that it stands in for. See cursor for the reading.
 
-// A LedgerReplica is a partition of __remote_log_metadata that this broker leads.
-type LedgerReplica struct {
+// A RemoteMetadataReplica is a partition of __remote_log_metadata that this broker leads.
+type RemoteMetadataReplica struct {
 	Start       int64 // the log start offset, as far as it was decided and is not due to damage
 	LeaderEpoch int32
 	// Trim makes the log durable, and deletes the records below an offset. It deletes none if the
@@ -31,25 +31,25 @@ const snapshotSlack = 100
 // no longer than that takes.
 const snapshotBatch = 32 << 10
 
-// trimLedger writes the snapshots that are due. A broker that knows none would miss the records
-// that are deleted before it has read them, so it may only join later.
-func (t *Tier) trimLedger(ctx context.Context) (err error) {
-	l := t.o.Ledger
-	for n := range int32(len(t.o.LedgerLeaders())) {
-		r, leads := t.o.LedgerReplica(n)
+// trimRemoteMetadata writes the snapshots that are due. A broker that knows none would miss the
+// records that are deleted before it has read them, so it may only join later.
+func (t *Tier) trimRemoteMetadata(ctx context.Context) (err error) {
+	m := t.o.RemoteMetadata
+	for n := range int32(len(t.o.RemoteMetadataLeaders())) {
+		r, leads := t.o.RemoteMetadataReplica(n)
 		if !leads || !t.o.Fencing() {
 			continue
 		}
-		snapshots, asOf, due := l.takeSnapshot(n, r)
+		snapshots, asOf, due := m.takeSnapshot(n, r)
 		if !due {
 			continue
 		}
-		failed := writeSnapshot(l.Catalog, snapshots, asOf, l.broker, func(batch ...*kgo.Record) error { return l.append(ctx, n, batch...) })
+		failed := writeSnapshot(m.Catalog, snapshots, asOf, m.broker, func(batch ...*kgo.Record) error { return m.append(ctx, n, batch...) })
 		if failed == nil && t.o.Fencing() {
 			t.o.Logger.Info("wrote a snapshot of remote log metadata, and deletes the records before it", "topic", records.RemoteTopic, "partition", n, "asOf", asOf)
 			failed = r.Trim(ctx, asOf)
 		}
-		if now, leads := t.o.LedgerReplica(n); leads && now.LeaderEpoch == r.LeaderEpoch { // else the next leader does it
+		if now, leads := t.o.RemoteMetadataReplica(n); leads && now.LeaderEpoch == r.LeaderEpoch { // else the next leader does it
 			err = errors.Join(err, failed)
 		}
 	}
@@ -57,10 +57,10 @@ func (t *Tier) trimLedger(ctx context.Context) (err error) {
 }
 
 // takeSnapshot is [cursor.takeSnapshot] for a partition of the topic.
-func (l *Ledger) takeSnapshot(n int32, r LedgerReplica) (snapshots []state.Snapshot, asOf int64, due bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if c := l.mu.cursors[n]; c != nil {
+func (m *RemoteMetadata) takeSnapshot(n int32, r RemoteMetadataReplica) (snapshots []state.Snapshot, asOf int64, due bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.mu.cursors[n]; c != nil {
 		return c.takeSnapshot(r)
 	}
 	return nil, 0, false
@@ -68,7 +68,7 @@ func (l *Ledger) takeSnapshot(n int32, r LedgerReplica) (snapshots []state.Snaps
 
 // takeSnapshot returns the states as of the cursor's offset, if a snapshot is due. After that none
 // is for a while, so that attempts which fail do not fill the topic.
-func (c *cursor) takeSnapshot(r LedgerReplica) (snapshots []state.Snapshot, asOf int64, due bool) {
+func (c *cursor) takeSnapshot(r RemoteMetadataReplica) (snapshots []state.Snapshot, asOf int64, due bool) {
 	excess := c.next - max(r.Start, c.snapshotAt) - snapshotSlack
 	// A record of an earlier leader epoch may be one that the log has lost. Records that the cursor
 	// has missed may be on other replicas.

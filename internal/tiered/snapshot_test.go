@@ -17,9 +17,9 @@ import (
 	"ottla/internal/tiered/state"
 )
 
-// A fakeLedger is a partition of __remote_log_metadata, with a leader that reads each record at
-// once, and brokers that write at random.
-type fakeLedger struct {
+// A fakeRemoteMetadata is a partition of __remote_log_metadata, with a leader that reads each
+// record at once, and brokers that write at random.
+type fakeRemoteMetadata struct {
 	t       *testing.T
 	rng     *rand.Rand
 	records []*kgo.Record // by offset, the deleted ones too
@@ -29,88 +29,89 @@ type fakeLedger struct {
 	names   [3]SegmentName // of the partitions that are written about
 }
 
-func newFakeLedger(t *testing.T, seed uint64) *fakeLedger {
-	l := &fakeLedger{t: t, rng: rand.New(rand.NewPCG(seed, 0)), leader: newCursor(NewCatalog(), 0, 0, 0)}
-	for i := range l.names {
-		l.names[i] = SegmentName{Topic: "a", TopicID: uuid.Random()}
+func newFakeRemoteMetadata(t *testing.T, seed uint64) *fakeRemoteMetadata {
+	f := &fakeRemoteMetadata{t: t, rng: rand.New(rand.NewPCG(seed, 0)), leader: newCursor(NewCatalog(), 0, 0, 0)}
+	for i := range f.names {
+		f.names[i] = SegmentName{Topic: "a", TopicID: uuid.Random()}
 	}
-	return l
+	return f
 }
 
-func (l *fakeLedger) end() int64 { return int64(len(l.records)) }
+func (f *fakeRemoteMetadata) end() int64 { return int64(len(f.records)) }
 
-func (l *fakeLedger) append(batch ...*kgo.Record) {
+func (f *fakeRemoteMetadata) append(batch ...*kgo.Record) {
 	for _, out := range batch {
-		out.Offset = l.end()
+		out.Offset = f.end()
 		e, err := decodeEntry(out)
 		if err != nil {
-			l.t.Fatal(err)
+			f.t.Fatal(err)
 		}
-		l.records, l.entries = append(l.records, out), append(l.entries, e)
+		f.records, f.entries = append(f.records, out), append(f.entries, e)
 	}
-	l.fetch(l.leader, l.end())
+	f.fetch(f.leader, f.end())
 }
 
 func ignoreMoved(topicpartition.ByID) {}
 
 // fetch has a cursor read up to an offset, from the log start on if it is behind that.
-func (l *fakeLedger) fetch(c *cursor, to int64) {
-	if from := max(c.next, l.start); from < to {
-		c.read(l.entries[from:to], l.start, ignoreMoved)
+func (f *fakeRemoteMetadata) fetch(c *cursor, to int64) {
+	if from := max(c.next, f.start); from < to {
+		c.read(f.entries[from:to], f.start, ignoreMoved)
 	}
 }
 
 // act writes n records of brokers.
-func (l *fakeLedger) act(n int) {
+func (f *fakeRemoteMetadata) act(n int) {
 	for range n {
-		name := &l.names[l.rng.IntN(len(l.names))]
-		was := query(l.leader.catalog, name.Key(), (*state.Partition).Snapshot)
-		r := state.Record{Kind: state.Update, Epoch: max(was.Summary.Epoch, 0), Time: l.end(), Segment: Segment{SegmentName: *name}, Bounds: was.Summary.Bounds}
+		name := &f.names[f.rng.IntN(len(f.names))]
+		was := query(f.leader.catalog, name.Key(), (*state.Partition).Snapshot)
+		r := state.Record{Kind: state.Update, Epoch: max(was.Summary.Epoch, 0), Time: f.end(), Segment: Segment{SegmentName: *name}, Bounds: was.Summary.Bounds}
 		r.Bounds.Version++
-		switch draw := l.rng.IntN(20); {
+		switch draw := f.rng.IntN(20); {
 		case draw == 0:
-			r.Kind, r.Epoch, r.Serving = state.Lead, r.Epoch+1, l.rng.IntN(2) == 0
+			r.Kind, r.Epoch, r.Serving = state.Lead, r.Epoch+1, f.rng.IntN(2) == 0
 		case draw == 1 && len(was.Segments) == 0:
 			r.Kind, r.Bounds.Phase, name.TopicID = state.Move, state.Dropped, uuid.Random()
 		case draw < 5:
-			r.Kind, r.Bounds.Start, r.Bounds.Floor = state.Move, l.end(), max(r.Bounds.Floor, l.end()-l.rng.Int64N(100))
+			r.Kind, r.Bounds.Start, r.Bounds.Floor = state.Move, f.end(), max(r.Bounds.Floor, f.end()-f.rng.Int64N(100))
 		case draw < 9 && len(was.Segments) < 6 || len(was.Segments) == 0:
 			s := &r.Segment
-			r.Kind, s.ID, s.BaseOffset, s.LastOffset, s.Size = state.Announce, uuid.Random(), l.end()-l.rng.Int64N(20), l.end(), 1+l.rng.Int64N(100)
+			r.Kind, s.ID, s.BaseOffset, s.LastOffset, s.Size = state.Announce, uuid.Random(), f.end()-f.rng.Int64N(20), f.end(), 1+f.rng.Int64N(100)
 			s.Epochs, s.Imported = []state.EpochStart{{Epoch: r.Epoch, Offset: s.BaseOffset}}, draw == 5
 		default:
-			s := was.Segments[l.rng.IntN(len(was.Segments))]
+			s := was.Segments[f.rng.IntN(len(was.Segments))]
 			if r.Segment.ID, r.Segment.State = s.ID, s.State+1; draw == 19 {
 				r.Epoch = state.NoEpoch
 			}
 		}
-		l.append(encodeRecord(&r, 1))
+		f.append(encodeRecord(&r, 1))
 	}
 }
 
-// trim is Tier.trimLedger, while others write. With faults, batches may come twice, or be the last.
-func (l *fakeLedger) trim(faults bool) (asOf int64, done bool) {
-	snapshots, asOf, due := l.leader.takeSnapshot(LedgerReplica{Start: l.start})
+// trim is Tier.trimRemoteMetadata, while others write. With faults, batches may come twice, or be
+// the last.
+func (f *fakeRemoteMetadata) trim(faults bool) (asOf int64, done bool) {
+	snapshots, asOf, due := f.leader.takeSnapshot(RemoteMetadataReplica{Start: f.start})
 	if !due {
 		return 0, false
 	}
-	err := writeSnapshot(l.leader.catalog, snapshots, asOf, 1, func(batch ...*kgo.Record) error {
+	err := writeSnapshot(f.leader.catalog, snapshots, asOf, 1, func(batch ...*kgo.Record) error {
 		for _, out := range batch {
-			l.act(l.rng.IntN(8) / 7)
-			l.append(out)
+			f.act(f.rng.IntN(8) / 7)
+			f.append(out)
 		}
-		if faults && l.rng.IntN(4) == 0 {
+		if faults && f.rng.IntN(4) == 0 {
 			for _, out := range batch {
-				l.append(new(*out))
+				f.append(new(*out))
 			}
 		}
-		if faults && l.rng.IntN(8) == 0 {
+		if faults && f.rng.IntN(8) == 0 {
 			return errors.New("timed out")
 		}
 		return nil
 	})
 	if err == nil {
-		l.start = asOf
+		f.start = asOf
 	}
 	return asOf, err == nil
 }
@@ -121,35 +122,35 @@ func snapshotsOf(c *Catalog) map[topicpartition.ByID]state.Snapshot {
 	return all
 }
 
-func (l *fakeLedger) checkReader(who string, c *cursor) {
-	l.t.Helper()
-	if diff := cmp.Diff(snapshotsOf(l.leader.catalog), snapshotsOf(c.catalog), cmpopts.EquateEmpty()); diff != "" || c.load != nil || !c.replayed {
-		l.t.Fatalf("%s, with the offsets [%d, %d): replayed %t (-leader +reader)\n%s", who, l.start, l.end(), c.replayed, diff)
+func (f *fakeRemoteMetadata) checkReader(who string, c *cursor) {
+	f.t.Helper()
+	if diff := cmp.Diff(snapshotsOf(f.leader.catalog), snapshotsOf(c.catalog), cmpopts.EquateEmpty()); diff != "" || c.load != nil || !c.replayed {
+		f.t.Fatalf("%s, with the offsets [%d, %d): replayed %t (-leader +reader)\n%s", who, f.start, f.end(), c.replayed, diff)
 	}
 }
 
 // checkOtherBroker replays the values alone. Such a broker must find the same records in the store.
-func (l *fakeLedger) checkOtherBroker() {
-	l.t.Helper()
+func (f *fakeRemoteMetadata) checkOtherBroker() {
+	f.t.Helper()
 	other := NewCatalog()
-	for _, in := range l.records[l.start:] {
+	for _, in := range f.records[f.start:] {
 		e, _ := decodeEntry(&kgo.Record{Value: in.Value}) // append has decoded it
 		other.apply(0, &e.record)
 	}
 	for key, s := range snapshotsOf(other) {
 		for _, segment := range s.Segments {
-			if now := l.leader.catalog.stateOf(segment); now == state.Deleted || segment.State == state.Copied && now != state.Copied {
-				l.t.Fatalf("%v: to another broker %s has the state %d, not %d", key, segment, segment.State, now)
+			if now := f.leader.catalog.stateOf(segment); now == state.Deleted || segment.State == state.Copied && now != state.Copied {
+				f.t.Fatalf("%v: to another broker %s has the state %d, not %d", key, segment, segment.State, now)
 			}
 		}
 	}
-	for _, s := range snapshotsOf(l.leader.catalog) {
+	for _, s := range snapshotsOf(f.leader.catalog) {
 		for _, segment := range s.Segments {
 			enclosed := slices.ContainsFunc(s.Segments, func(by *Segment) bool {
 				return by.BaseOffset <= segment.BaseOffset && by.LastOffset > segment.LastOffset
 			})
 			if got := other.stateOf(segment); got < segment.State && !(enclosed && segment.State == state.Copied) {
-				l.t.Fatalf("to another broker %s has the state %d, not %d", segment, got, segment.State)
+				f.t.Fatalf("to another broker %s has the state %d, not %d", segment, got, segment.State)
 			}
 		}
 	}
@@ -158,30 +159,30 @@ func (l *fakeLedger) checkOtherBroker() {
 // The topic stays short, and who reads it has the states of one who has missed no record.
 func TestSnapshotsStandInForRecords(t *testing.T) {
 	for seed := range uint64(3) {
-		l := newFakeLedger(t, seed)
+		f := newFakeRemoteMetadata(t, seed)
 		late := newCursor(NewCatalog(), 0, 0, 0)
 		for round := range 30 {
-			l.act(60)
-			was := l.start
-			if _, done := l.trim(round < 25); done {
-				l.checkOtherBroker()
+			f.act(60)
+			was := f.start
+			if _, done := f.trim(round < 25); done {
+				f.checkOtherBroker()
 			}
 			// A replica that has not heard of the last trim starts at one of its segments.
-			for _, start := range []int64{l.start, was + l.rng.Int64N(l.start-was+1)} {
-				fresh, trimmed := newCursor(NewCatalog(), 0, start, l.end()), l.start
-				l.start = start
-				l.fetch(fresh, start+l.rng.Int64N(l.end()-start))
-				l.fetch(fresh, l.end())
-				l.start = trimmed
-				l.checkReader(fmt.Sprintf("seed %d, a reader from offset %d", seed, start), fresh)
+			for _, start := range []int64{f.start, was + f.rng.Int64N(f.start-was+1)} {
+				fresh, trimmed := newCursor(NewCatalog(), 0, start, f.end()), f.start
+				f.start = start
+				f.fetch(fresh, start+f.rng.Int64N(f.end()-start))
+				f.fetch(fresh, f.end())
+				f.start = trimmed
+				f.checkReader(fmt.Sprintf("seed %d, a reader from offset %d", seed, start), fresh)
 			}
 			if round%7 == 6 {
-				l.fetch(late, l.end())
-				l.checkReader(fmt.Sprintf("seed %d, a reader that was behind", seed), late)
+				f.fetch(late, f.end())
+				f.checkReader(fmt.Sprintf("seed %d, a reader that was behind", seed), late)
 			}
 		}
-		if n := l.end() - l.start; n > 3*snapshotSlack {
-			t.Errorf("seed %d: the topic keeps %d of %d records", seed, n, l.end())
+		if n := f.end() - f.start; n > 3*snapshotSlack {
+			t.Errorf("seed %d: the topic keeps %d of %d records", seed, n, f.end())
 		}
 	}
 }
@@ -189,31 +190,31 @@ func TestSnapshotsStandInForRecords(t *testing.T) {
 // A reader whose snapshot is cut off, as by an unclean election, goes on without it. It writes no
 // snapshot of its own while other replicas may have what it has missed.
 func TestIncompleteSnapshot(t *testing.T) {
-	l := newFakeLedger(t, 0)
-	l.act(3 * snapshotSlack)
-	asOf, _ := l.trim(false)
-	l.records, l.entries = l.records[:l.end()-1], l.entries[:l.end()-1]
-	l.leader = newCursor(NewCatalog(), 0, asOf, l.end())
-	l.fetch(l.leader, l.end()-1)
-	if l.leader.replayed || len(l.leader.catalog.keys()) > 0 {
+	f := newFakeRemoteMetadata(t, 0)
+	f.act(3 * snapshotSlack)
+	asOf, _ := f.trim(false)
+	f.records, f.entries = f.records[:f.end()-1], f.entries[:f.end()-1]
+	f.leader = newCursor(NewCatalog(), 0, asOf, f.end())
+	f.fetch(f.leader, f.end()-1)
+	if f.leader.replayed || len(f.leader.catalog.keys()) > 0 {
 		t.Fatal("a reader shows states while it waits for a snapshot")
 	}
-	l.fetch(l.leader, l.end())
-	if !l.leader.replayed {
+	f.fetch(f.leader, f.end())
+	if !f.leader.replayed {
 		t.Fatal("a reader waits for a snapshot at the end of the topic")
 	}
-	l.act(3 * snapshotSlack)
+	f.act(3 * snapshotSlack)
 	for _, c := range []struct {
 		why string
-		r   LedgerReplica
+		r   RemoteMetadataReplica
 		due bool
 	}{
-		{"the log start is due to damage", LedgerReplica{Start: 0}, false},
-		{"the log may have lost records that were read", LedgerReplica{Start: asOf, LeaderEpoch: 1}, false},
-		{"the missed records are deleted", LedgerReplica{Start: asOf}, true},
-		{"one was just tried", LedgerReplica{Start: asOf}, false},
+		{"the log start is due to damage", RemoteMetadataReplica{Start: 0}, false},
+		{"the log may have lost records that were read", RemoteMetadataReplica{Start: asOf, LeaderEpoch: 1}, false},
+		{"the missed records are deleted", RemoteMetadataReplica{Start: asOf}, true},
+		{"one was just tried", RemoteMetadataReplica{Start: asOf}, false},
 	} {
-		if _, _, due := l.leader.takeSnapshot(c.r); due != c.due {
+		if _, _, due := f.leader.takeSnapshot(c.r); due != c.due {
 			t.Errorf("%s: a snapshot is due: %t", c.why, due)
 		}
 	}
@@ -221,12 +222,12 @@ func TestIncompleteSnapshot(t *testing.T) {
 
 // The topic loses records while a reader waits for a snapshot. The reader does not wait for ever.
 func TestLossDuringLoad(t *testing.T) {
-	l := newFakeLedger(t, 0)
-	l.act(3 * snapshotSlack)
-	asOf, _ := l.trim(false)
+	f := newFakeRemoteMetadata(t, 0)
+	f.act(3 * snapshotSlack)
+	asOf, _ := f.trim(false)
 	loading := func() *cursor {
-		c := newCursor(NewCatalog(), 0, asOf, l.end())
-		l.fetch(c, asOf+2)
+		c := newCursor(NewCatalog(), 0, asOf, f.end())
+		f.fetch(c, asOf+2)
 		return c
 	}
 	c := loading()
@@ -237,7 +238,7 @@ func TestLossDuringLoad(t *testing.T) {
 		t.Error("a reader waits for records that are lost")
 	}
 	c = loading()
-	if c.read(l.entries[:1], 0, ignoreMoved); c.isWaiting() || len(c.catalog.keys()) == 0 {
+	if c.read(f.entries[:1], 0, ignoreMoved); c.isWaiting() || len(c.catalog.keys()) == 0 {
 		t.Error("a reader waits for a snapshot in a topic that has begun again")
 	}
 }
@@ -297,50 +298,50 @@ func TestSnapshotFormat(t *testing.T) {
 // A reader that has gone on without a snapshot takes the next one. Otherwise it would, as the
 // topic's leader, replace that with one of its own, which lacks what it has missed.
 func TestLateSnapshot(t *testing.T) {
-	l := newFakeLedger(t, 0)
-	l.act(300)
-	c := newCursor(NewCatalog(), 0, l.end()-1, l.end()) // from a replica that has lost its first segments
-	l.fetch(c, l.end())
-	l.act(3 * overdueHeld)
-	if l.fetch(c, l.end()); len(c.load.held) > 2*overdueHeld {
+	f := newFakeRemoteMetadata(t, 0)
+	f.act(300)
+	c := newCursor(NewCatalog(), 0, f.end()-1, f.end()) // from a replica that has lost its first segments
+	f.fetch(c, f.end())
+	f.act(3 * overdueHeld)
+	if f.fetch(c, f.end()); len(c.load.held) > 2*overdueHeld {
 		t.Errorf("the reader holds %d records", len(c.load.held))
 	}
-	if _, done := l.trim(false); !done {
+	if _, done := f.trim(false); !done {
 		t.Fatal("no snapshot is due")
 	}
-	c.read(l.entries[c.next:], 0, ignoreMoved)
-	l.checkReader("a reader that had missed records", c)
+	c.read(f.entries[c.next:], 0, ignoreMoved)
+	f.checkReader("a reader that had missed records", c)
 }
 
 // The client lists the log start at one leader, and fetches from the next, which has not heard of
 // the trim. So the response does not tell that the records in between are deleted.
 func TestTrimBeforeElection(t *testing.T) {
-	l := newFakeLedger(t, 0)
-	l.act(10)
-	c := newCursor(NewCatalog(), 0, 0, l.end())
-	l.fetch(c, l.end())
-	l.act(300)
-	asOf, _ := l.trim(false)
-	c.read(l.entries[asOf:], 0, ignoreMoved)
-	l.checkReader("a reader that was behind", c)
+	f := newFakeRemoteMetadata(t, 0)
+	f.act(10)
+	c := newCursor(NewCatalog(), 0, 0, f.end())
+	f.fetch(c, f.end())
+	f.act(300)
+	asOf, _ := f.trim(false)
+	c.read(f.entries[asOf:], 0, ignoreMoved)
+	f.checkReader("a reader that was behind", c)
 }
 
 // An unclean election takes parts of a snapshot, and its writer, who was paused, appends the rest.
 func TestSnapshotWithoutSomeParts(t *testing.T) {
-	l := newFakeLedger(t, 0)
-	l.act(300)
-	snapshots, asOf, _ := l.leader.takeSnapshot(LedgerReplica{})
+	f := newFakeRemoteMetadata(t, 0)
+	f.act(300)
+	snapshots, asOf, _ := f.leader.takeSnapshot(RemoteMetadataReplica{})
 	lost := 2
-	if err := writeSnapshot(l.leader.catalog, snapshots, asOf, 1, func(batch ...*kgo.Record) error {
-		l.append(batch[lost:]...)
+	if err := writeSnapshot(f.leader.catalog, snapshots, asOf, 1, func(batch ...*kgo.Record) error {
+		f.append(batch[lost:]...)
 		lost = 0
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	l.start = asOf
-	c := newCursor(NewCatalog(), 0, asOf, l.end()+1)
-	if l.fetch(c, l.end()); c.load == nil {
+	f.start = asOf
+	c := newCursor(NewCatalog(), 0, asOf, f.end()+1)
+	if f.fetch(c, f.end()); c.load == nil {
 		t.Error("a reader takes a snapshot that lacks parts")
 	}
 }

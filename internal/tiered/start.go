@@ -12,7 +12,7 @@ import (
 )
 
 // Moved gives the replica of a partition, if this broker has one, its new log start offset. It is
-// for [LedgerOptions].Moved.
+// for [RemoteMetadataOptions].Moved.
 func (t *Tier) Moved(p topicpartition.ByID) {
 	if r, ok := t.o.Replica(p); ok {
 		t.publishStart(r.Log)
@@ -22,10 +22,10 @@ func (t *Tier) Moved(p topicpartition.ByID) {
 // publishStart hides a log's condemned records from clients, and shows the others.
 func (t *Tier) publishStart(log *storage.Log) {
 	key, was := partitionOf(log), log.ReadableStart()
-	if !t.o.Ledger.hasReplayed(key) {
+	if !t.o.RemoteMetadata.hasReplayed(key) {
 		return
 	}
-	t.o.Ledger.view(key, func(p *state.Partition) { // within the view, so that no older start overtakes this one
+	t.o.RemoteMetadata.view(key, func(p *state.Partition) { // within the view, so that no older start overtakes this one
 		b, epoch := p.Bounds()
 		log.SetRemoteStart(b.Start, epoch)
 	})
@@ -39,7 +39,7 @@ func (t *Tier) followBounds(r Replica) error {
 	log, key := r.Log, partitionOf(r.Log)
 	t.publishStart(log)
 	s := t.snapshot(r)
-	floor := query(t.o.Ledger.Catalog, key, func(p *state.Partition) int64 { return p.FloorFor(s) })
+	floor := query(t.o.RemoteMetadata.Catalog, key, func(p *state.Partition) int64 { return p.FloorFor(s) })
 	if floor > log.StartOffset() && r.Unchanged() {
 		if _, err := log.DeleteRecordsBefore(floor); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (t *Tier) followBounds(r Replica) error {
 }
 
 // saveStart writes the log start offset to the disk, for the time after a restart in which the
-// Ledger is not read yet.
+// remote metadata is not read yet.
 func saveStart(log *storage.Log) error {
 	if err := log.SaveStart(); !segment.Exhausted(err) { // else a later pass does it
 		return err
@@ -73,8 +73,8 @@ func (t *Tier) leader(ctx context.Context, p topicpartition.ByID) (Replica, writ
 
 // Trim condemns the records of a log below an offset, which is committed in the given leader epoch.
 // It returns when that is recorded, and this replica hides them. The error is state.ErrFenced if it
-// no longer leads in that epoch. Others are a *LedgerError, or of the disk. After any error the
-// trim may take effect all the same.
+// no longer leads in that epoch. Others are a *RemoteMetadataError, or of the disk. After any error
+// the trim may take effect all the same.
 func (t *Tier) Trim(ctx context.Context, log *storage.Log, epoch int32, offset int64) error {
 	r, w, err := t.leader(ctx, partitionOf(log))
 	if err == nil && r.LeaderEpoch != epoch {
@@ -83,7 +83,7 @@ func (t *Tier) Trim(ctx context.Context, log *storage.Log, epoch int32, offset i
 	for err == nil {
 		var move *state.Bounds
 		s := t.snapshot(r)
-		t.o.Ledger.view(partitionOf(log), func(p *state.Partition) { move, err = p.Trim(s, offset) })
+		t.o.RemoteMetadata.view(partitionOf(log), func(p *state.Partition) { move, err = p.Trim(s, offset) })
 		if move == nil {
 			return errors.Join(err, t.followBounds(r))
 		}
@@ -108,7 +108,7 @@ func (t *Tier) Undelete(ctx context.Context, key topicpartition.ByID, within tim
 		if err != nil {
 			return u, err
 		}
-		t.o.Ledger.view(key, func(p *state.Partition) { u, err = p.Undelete(s, within, time.Now().UnixMilli()) })
+		t.o.RemoteMetadata.view(key, func(p *state.Partition) { u, err = p.Undelete(s, within, time.Now().UnixMilli()) })
 		if u.Move == nil || dryRun {
 			return u, err
 		}

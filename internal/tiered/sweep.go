@@ -37,36 +37,36 @@ func (t *Tier) sweep(ctx context.Context, pass *pass) error {
 }
 
 // chooseOrphans returns the partitions for sweep; after an error there may be more. It also has the
-// whole Ledger read from now on, which [Tier.Manages] relies on.
+// whole remote metadata read from now on, which [Tier.Manages] relies on.
 func (t *Tier) chooseOrphans(ctx context.Context, grace time.Duration) (orphans []orphan, err error) {
-	l, leaders := t.o.Ledger, t.o.LedgerLeaders()
+	m, leaders := t.o.RemoteMetadata, t.o.RemoteMetadataLeaders()
 	var available []int32
 	for n, leader := range leaders {
 		if leader >= 0 {
 			available = append(available, int32(n))
 		}
 	}
-	err = l.follow(ctx, available...)
-	if !slices.Contains(leaders, l.broker) {
+	err = m.follow(ctx, available...)
+	if !slices.Contains(leaders, m.broker) {
 		return nil, err
 	}
 	for n, leader := range leaders {
-		if leader == l.broker {
-			if err := l.awaitAll(ctx, int32(n)); err != nil {
+		if leader == m.broker {
+			if err := m.awaitAll(ctx, int32(n)); err != nil {
 				return nil, err
 			}
 		}
 	}
 	fencing := t.o.Fencing()
-	for _, key := range l.keys() {
-		seenAt := time.UnixMilli(query(l.Catalog, key, (*state.Partition).SeenAt))
-		if !t.o.Deleted(key.TopicID, seenAt) || leaders[metadataPartition(key, int32(len(leaders)))] != l.broker {
+	for _, key := range m.keys() {
+		seenAt := time.UnixMilli(query(m.Catalog, key, (*state.Partition).SeenAt))
+		if !t.o.Deleted(key.TopicID, seenAt) || leaders[metadataPartition(key, int32(len(leaders)))] != m.broker {
 			continue
 		}
-		l.view(key, func(p *state.Partition) {
+		m.view(key, func(p *state.Partition) {
 			// Another broker may have deleted the last segment meanwhile, and the state with it.
 			if d, epoch := p.Sweep(grace, time.Now().UnixMilli()); !d.IsEmpty() && p.Name().Key() == key {
-				orphans = append(orphans, orphan{writer{l, p.Name(), epoch, fencing}, d, seenAt})
+				orphans = append(orphans, orphan{writer{m, p.Name(), epoch, fencing}, d, seenAt})
 			}
 		})
 	}

@@ -44,7 +44,7 @@ type Tier struct {
 	}
 }
 
-// A loadedFor is what a replica knew before the Ledger was last read to its end.
+// A loadedFor is what a replica knew before the remote metadata was last read to its end.
 type loadedFor struct {
 	epoch  int32
 	config *storage.LogConfig
@@ -52,9 +52,9 @@ type loadedFor struct {
 
 // Options say what a Tier works on.
 type Options struct {
-	Reader *Reader
-	Store  objstore.Store
-	Ledger *Ledger
+	Reader         *Reader
+	Store          objstore.Store
+	RemoteMetadata *RemoteMetadata
 	// Replicas yields the serving replicas of this broker that [Tier.Manages], and Replica returns
 	// one of them.
 	Replicas func(yield func(Replica) bool)
@@ -68,13 +68,13 @@ type Options struct {
 	Grace   func() time.Duration // ottla.remote.delete.delay.ms
 	// Deleted reports whether a topic was certainly deleted. It was there at the given time.
 	Deleted func(topicID uuid.UUID, at time.Time) bool
-	// LedgerLeaders returns the leader of each partition of __remote_log_metadata; none if the
-	// topic does not exist.
-	LedgerLeaders func() []int32
-	// LedgerReplica returns a partition of __remote_log_metadata, if this broker leads it.
-	LedgerReplica func(partition int32) (r LedgerReplica, leads bool)
-	Claim         ClaimOptions
-	Interval      time.Duration // between two looks at all replicas
+	// RemoteMetadataLeaders returns the leader of each partition of __remote_log_metadata; none if
+	// the topic does not exist.
+	RemoteMetadataLeaders func() []int32
+	// RemoteMetadataReplica returns a partition of __remote_log_metadata, if this broker leads it.
+	RemoteMetadataReplica func(partition int32) (r RemoteMetadataReplica, leads bool)
+	Claim                 ClaimOptions
+	Interval              time.Duration // between two looks at all replicas
 	// AtATime returns how many partitions are worked on at the same time.
 	AtATime func() int
 	Rate    func() int64 // most bytes a second that are copied; math.MaxInt64: as many as can be
@@ -97,7 +97,7 @@ func NewTier(o Options) *Tier {
 // Manages reports whether a log belongs to a state machine. A new replica of a topic whose tiered
 // storage is disabled does not know that itself.
 func (t *Tier) Manages(log *storage.Log) bool {
-	return log.Remote().IsTiered() || query(t.o.Ledger.Catalog, partitionOf(log), (*state.Partition).Len) > 0
+	return log.Remote().IsTiered() || query(t.o.RemoteMetadata.Catalog, partitionOf(log), (*state.Partition).Len) > 0
 }
 
 // Changed says that a replica has a new role or new settings. It does not block.
@@ -108,7 +108,8 @@ func (t *Tier) Changed(log *storage.Log) {
 	}
 }
 
-// Read is [Reader.Read]. It waits with those who ask for records before the Ledger was read.
+// Read is [Reader.Read]. It waits with those who ask for records before the remote metadata was
+// read.
 func (t *Tier) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Position, minOne bool) (s storage.Slice, next int64, err error) {
 	at := readAt{log.TopicPartition(), from}
 	s, next, err = t.Reader.Read(log, from, maxBytes, upTo, minOne)
@@ -128,20 +129,20 @@ func (t *Tier) Read(log *storage.Log, from int64, maxBytes int, upTo storage.Pos
 var errNotLoaded = errors.New("the list of remote segments is not loaded from " + records.RemoteTopic)
 
 // Size returns the bytes of a partition's records that the object store has.
-func (t *Tier) Size(p topicpartition.ByID) int64 { return t.o.Ledger.size(p) }
+func (t *Tier) Size(p topicpartition.ByID) int64 { return t.o.RemoteMetadata.size(p) }
 
 // Past returns what a replica needs that is to go on behind offset last, which was written in
 // the given leader epoch, and where it goes on. The past is zero if that offset is lost, and a trim
 // has passed it. No undeletion crosses such a gap, so the replica need not wait for the grace time.
 func (t *Tier) Past(ctx context.Context, log *storage.Log, last int64, epoch int32) (past storage.Past, next int64, err error) {
 	p := partitionOf(log)
-	if err := t.o.Ledger.Await(ctx, p); err != nil {
+	if err := t.o.RemoteMetadata.Await(ctx, p); err != nil {
 		return past, 0, err
 	}
 	t.publishStart(log)
 	var s *Segment
 	var condemned bool
-	t.o.Ledger.view(p, func(p *state.Partition) {
+	t.o.RemoteMetadata.view(p, func(p *state.Partition) {
 		b, movedIn := p.Bounds()
 		s, condemned = p.FindWrittenIn(last, epoch), last < b.Start && epoch <= movedIn
 	})
@@ -177,7 +178,7 @@ func (t *Tier) Run(ctx context.Context) error {
 			running.Go(func() {
 				defer sweeping.Store(false)
 				t.tasks.run(ctx, ofStore("remote segments of deleted topics are not deleted yet"), func(ctx context.Context) error { return t.sweep(ctx, pass) })
-				t.tasks.run(ctx, ofStore("obsolete records of "+records.RemoteTopic+" are not deleted yet"), t.trimLedger)
+				t.tasks.run(ctx, ofStore("obsolete records of "+records.RemoteTopic+" are not deleted yet"), t.trimRemoteMetadata)
 			})
 		}
 		here := map[topicpartition.ByID]bool{}
@@ -217,14 +218,14 @@ func (t *Tier) forgetOthers(here map[topicpartition.ByID]bool) {
 	maps.DeleteFunc(t.mu.settings, func(p topicpartition.ByID, _ string) bool { return !here[p] })
 }
 
-// load reads the Ledger to its end, once for each leader epoch and settings of a replica. Another
-// leader may have copied segments, or deleted them while tiered storage was disabled.
+// load reads the remote metadata to its end, once for each leader epoch and settings of a replica.
+// Another leader may have copied segments, or deleted them while tiered storage was disabled.
 func (t *Tier) load(ctx context.Context, r Replica) error {
 	if t.isLoadedFor(r) {
 		return nil
 	}
 	p := partitionOf(r.Log)
-	if err := t.o.Ledger.Await(ctx, p); err != nil {
+	if err := t.o.RemoteMetadata.Await(ctx, p); err != nil {
 		return err
 	}
 	t.publishStart(r.Log)

@@ -8,21 +8,21 @@ import (
 )
 
 // A writer writes the records of one partition in one leader epoch. Errors are those of
-// [Ledger.write], or state.ErrFenced.
+// [RemoteMetadata.write], or state.ErrFenced.
 type writer struct {
-	ledger  *Ledger
-	name    SegmentName // of the partition
-	epoch   int32
-	fencing bool // records about segments carry the epoch too
+	metadata *RemoteMetadata
+	name     SegmentName // of the partition
+	epoch    int32
+	fencing  bool // records about segments carry the epoch too
 }
 
 func (t *Tier) writerOf(log *storage.Log, epoch int32) writer {
-	return writer{t.o.Ledger, nameOf(log), epoch, t.o.Fencing()}
+	return writer{t.o.RemoteMetadata, nameOf(log), epoch, t.o.Fencing()}
 }
 
 // check fails if a later leader is known.
 func (w writer) check() error {
-	if query(w.ledger.Catalog, w.name.Key(), (*state.Partition).Epoch) > w.epoch {
+	if query(w.metadata.Catalog, w.name.Key(), (*state.Partition).Epoch) > w.epoch {
 		return state.ErrFenced
 	}
 	return nil
@@ -30,8 +30,8 @@ func (w writer) check() error {
 
 // lead fences all earlier leaders, and records whether this one serves, unless that was done.
 func (w writer) lead(ctx context.Context, serving bool) error {
-	if query(w.ledger.Catalog, w.name.Key(), func(p *state.Partition) bool { return p.NeedsLead(w.epoch, serving) }) {
-		if err := w.ledger.write(ctx, state.Record{Kind: state.Lead, Epoch: w.epoch, Serving: serving, Segment: Segment{SegmentName: w.name}}); err != nil {
+	if query(w.metadata.Catalog, w.name.Key(), func(p *state.Partition) bool { return p.NeedsLead(w.epoch, serving) }) {
+		if err := w.metadata.write(ctx, state.Record{Kind: state.Lead, Epoch: w.epoch, Serving: serving, Segment: Segment{SegmentName: w.name}}); err != nil {
 			return err
 		}
 	}
@@ -40,14 +40,14 @@ func (w writer) lead(ctx context.Context, serving bool) error {
 
 // move proposes bounds. Another move may have come first: see bounds.
 func (w writer) move(ctx context.Context, b state.Bounds) error {
-	if err := w.ledger.write(ctx, state.Record{Kind: state.Move, Epoch: w.epoch, Segment: Segment{SegmentName: w.name}, Bounds: b}); err != nil {
+	if err := w.metadata.write(ctx, state.Record{Kind: state.Move, Epoch: w.epoch, Segment: Segment{SegmentName: w.name}, Bounds: b}); err != nil {
 		return err
 	}
 	return w.check()
 }
 
 func (w writer) bounds() (b state.Bounds) {
-	w.ledger.view(w.name.Key(), func(p *state.Partition) { b, _ = p.Bounds() })
+	w.metadata.view(w.name.Key(), func(p *state.Partition) { b, _ = p.Bounds() })
 	return b
 }
 
@@ -60,5 +60,5 @@ func (w writer) record(ctx context.Context, s *Segment, to state.SegmentState) e
 	if w.fencing {
 		r.Epoch = w.epoch
 	}
-	return w.ledger.write(ctx, r)
+	return w.metadata.write(ctx, r)
 }

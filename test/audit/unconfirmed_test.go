@@ -59,7 +59,7 @@ func TestLateTrimAndUndeletion(t *testing.T) {
 				Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}}, 2, "trim topic t: t:0 0>2 unconfirmed"},
 			{&protocol.UndeleteRecordsRequest{Topic: "t", Partitions: []int32{0}, TimeoutMs: 1000}, 0, "undelete topic t: unconfirmed"},
 		} {
-			resume := c.stallLedger()
+			resume := c.stallRemoteMetadata()
 			c.send(1, step.req)
 			resume()
 			c.wait(10 * time.Second)
@@ -72,8 +72,8 @@ func TestLateTrimAndUndeletion(t *testing.T) {
 	})
 }
 
-// stallLedger has node 1's writes to __remote_log_metadata hang until resume is called.
-func (c *cluster) stallLedger() (resume func()) {
+// stallRemoteMetadata has node 1's writes to __remote_log_metadata hang until resume is called.
+func (c *cluster) stallRemoteMetadata() (resume func()) {
 	resumed := make(chan struct{})
 	c.disks[1].Inject(func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && strings.Contains(op.Path, "__remote_log_metadata") {

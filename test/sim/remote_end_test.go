@@ -234,7 +234,7 @@ func TestRemoteStorageBeginsWhileEmptied(t *testing.T) {
 
 // beginWhileEmptied may have the leader cut off from the controller, so that it hears of nothing.
 func beginWhileEmptied(t *testing.T, cutOff bool) {
-	w, leader, follower, _ := startWithLedgerApart(t, slowDeleter{memoryStore()})
+	w, leader, follower, _ := startWithMetadataApart(t, slowDeleter{memoryStore()})
 	w.writeNumbered(0, 14) // these leave the disks, and are deleted first
 	w.change("local.retention.ms=-2")
 	w.writeNumbered(14, 40)
@@ -283,7 +283,7 @@ func TestRemoteStorageBeginsWhileFollowerIsCutOff(t *testing.T) {
 func TestStartTakenBackAfterRemoteStorageBeganAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, leader, follower, _ := startWithLedgerApart(t, memoryStore())
+		w, leader, follower, _ := startWithMetadataApart(t, memoryStore())
 		w.change("local.retention.ms=-2")
 		w.writeNumbered(0, 40) // 7 in a segment
 		w.change("remote.storage.enable=false", "remote.log.delete.on.disable=true")
@@ -358,7 +358,7 @@ func TestTombstoneWhileRemoteStorageEnds(t *testing.T) {
 }
 
 func deleteWhileRemoteStorageEnds(t *testing.T, again, withoutStore bool) {
-	w, leader, follower, _ := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+	w, leader, follower, _ := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 	w.change("cleanup.policy=compact,delete", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", "local.retention.ms=3600000")
 	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{}}
 	defer c.plain.Close()

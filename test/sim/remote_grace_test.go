@@ -40,7 +40,7 @@ const graceMinute = "ottla.remote.delete.delay.ms=60000"
 func TestUndeletedAtNewReplica(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, leader, _, third := startWithLedgerApart(t, memoryStore(), graceMinute)
+		w, leader, _, third := startWithMetadataApart(t, memoryStore(), graceMinute)
 		w.writeNumbered(0, 21) // 7 in a segment
 		w.change("remote.log.copy.disable=true")
 		w.writeNumbered(21, 40)

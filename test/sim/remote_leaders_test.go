@@ -42,7 +42,7 @@ func TestNewReplicaOfShortenedRemoteTopic(t *testing.T) {
 func TestElectedBehindWhatIsCopied(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, leader, follower, third := startWithLedgerApart(t, memoryStore())
+		w, leader, follower, third := startWithMetadataApart(t, memoryStore())
 		w.registerApacheBroker(99)
 		both, own := valuesOf("both", 10), valuesOf("follower", 20)
 		w.writeValues(both)
@@ -67,7 +67,7 @@ func TestElectedBehindWhatIsCopied(t *testing.T) {
 func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, first, second, _ := startWithLedgerApart(t, memoryStore())
+		w, first, second, _ := startWithMetadataApart(t, memoryStore())
 		w.registerApacheBroker(99)
 		// The logs part where a segment ends.
 		both, own := valuesOf("both", 14), valuesOf("first", 30)
@@ -84,21 +84,21 @@ func TestRemoteStorageAfterTwoUncleanElections(t *testing.T) {
 	})
 }
 
-// TestUncleanElectionWaitsForLedger: a leader that may lack what the store has takes no record
-// until it has fenced its predecessor.
-func TestUncleanElectionWaitsForLedger(t *testing.T) {
+// TestUncleanElectionWaitsForRemoteMetadata: a leader that may lack what the store has takes no
+// record until it has fenced its predecessor.
+func TestUncleanElectionWaitsForRemoteMetadata(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, first, second, ledger := startWithLedgerApart(t, memoryStore())
+		w, first, second, third := startWithMetadataApart(t, memoryStore())
 		w.writeNumbered(0, 10)
 		second.kill()
 		w.writeNumbered(10, 30)
-		ledger.kill()
+		third.kill()
 		w.electInPlaceOf(first, second)
 		var restarted sync.WaitGroup
 		restarted.Go(func() {
 			time.Sleep(20 * time.Second)
-			if err := ledger.start(t.Context()); err != nil {
+			if err := third.start(t.Context()); err != nil {
 				t.Error(err)
 			}
 		})
@@ -167,7 +167,7 @@ func TestCutOffLeaderWithRetention(t *testing.T) {
 // It is to begin at start then. With fencing, the second continues after the first one's copies.
 func replaceCutOffLeader(t *testing.T, fencing bool, start int, settings ...string) {
 	synctest.Test(t, func(t *testing.T) {
-		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "replica.lag.time.max.ms=2000")
+		w, leader, follower, third := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "replica.lag.time.max.ms=2000")
 		w.change(settings...)
 		if !fencing {
 			w.registerApacheBroker(99)
@@ -203,7 +203,7 @@ func replaceCutOffLeader(t *testing.T, fencing bool, start int, settings ...stri
 func TestRetentionOfOverlappingSegments(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, first, second, _ := startWithLedgerApart(t, memoryStore())
+		w, first, second, _ := startWithMetadataApart(t, memoryStore())
 		second.stop()
 		w.change("local.retention.ms=-2", "internal.segment.bytes=1700")
 		w.writeNumbered(0, 14) // 6 in a segment
@@ -242,7 +242,7 @@ func TestCompactedTopicAfterTwoUncleanElections(t *testing.T) {
 }
 
 func electTwiceWhileCompacted(t *testing.T, copied bool) {
-	w, first, second, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+	w, first, second, third := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 	w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01")
 	both, own := valuesOf("both", 14), valuesOf("first", 20)
 	w.writeKeyed(third, both)
@@ -286,7 +286,7 @@ func TestCompactedByLostRecords(t *testing.T) {
 }
 
 func loseWhatReplaced(t *testing.T, stored bool, elections int) {
-	w, loser, winner, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
+	w, loser, winner, third := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000", "auto.leader.rebalance.enable=false")
 	w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=1000", fmt.Sprint("remote.log.copy.disable=", !stored))
 	c := &compactedTopic{t: t, w: w, plain: w.writer(), want: map[string]string{"replaced": "new"}}
 	defer c.plain.Close()
@@ -380,7 +380,7 @@ func TestFormerLeaderOfCompactedTopic(t *testing.T) {
 func TestCutOffLeaderStopsCopying(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+		w, leader, follower, third := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 		w.change("cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "local.retention.ms=-2")
 		w.writeKeyed(third, valuesOf("both", 20))
 		time.Sleep(10 * time.Second)
@@ -410,7 +410,7 @@ func TestNewReplicaIsKilled(t *testing.T) {
 }
 
 func killNewReplica(t *testing.T, copied bool) {
-	w, first, second, _ := startWithLedgerApart(t, memoryStore())
+	w, first, second, _ := startWithMetadataApart(t, memoryStore())
 	w.reassign("r", []int32{int32(first.id)})
 	w.awaitReassigned("r")
 	w.change(fmt.Sprint("remote.log.copy.disable=", !copied))

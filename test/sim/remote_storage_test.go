@@ -159,11 +159,11 @@ func startRemoteWorld(t *testing.T, brokers int, store objstore.Store, settings 
 	return w
 }
 
-// startWithLedgerApart starts three brokers with these settings. Two have topic "r", and the third
-// has __remote_log_metadata, which so does not depend on them.
-func startWithLedgerApart(t *testing.T, store objstore.Store, settings ...string) (w *world, leader, follower, third *node) {
-	const ledger = "rlmm.config.remote.log.metadata.topic."
-	w = startRemoteWorld(t, 3, store, append(settings, ledger+"replication.factor=1", ledger+"min.isr=1", ledger+"num.partitions=1")...)
+// startWithMetadataApart starts three brokers with these settings. Two have topic "r", and the
+// third has __remote_log_metadata, which so does not depend on them.
+func startWithMetadataApart(t *testing.T, store objstore.Store, settings ...string) (w *world, leader, follower, third *node) {
+	const prefix = "rlmm.config.remote.log.metadata.topic."
+	w = startRemoteWorld(t, 3, store, append(settings, prefix+"replication.factor=1", prefix+"min.isr=1", prefix+"num.partitions=1")...)
 	w.createReplicated("r", 2, 1, remoteTopic...)
 	time.Sleep(10 * time.Second) // until the brokers have made __remote_log_metadata
 	leader, follower = w.leaderAndFollower("r")

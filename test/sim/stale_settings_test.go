@@ -49,7 +49,7 @@ func TestStaleSettingsDeleteNothing(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, leader, follower, third := startWithLedgerApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
+				w, leader, follower, third := startWithMetadataApart(t, memoryStore(), "log.cleaner.backoff.ms=1000")
 				w.changeThrough(third, strings.Split(x.before, ",")...)
 				values := append(valuesOf("key", 15), valuesOf("key", 15)...)
 				w.writeKeyed(third, values)
@@ -95,7 +95,7 @@ func TestPausedAfterDisablingIsConfirmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &pausingStore{Store: memoryStore(), paused: make(chan struct{}), resume: make(chan struct{})}
-		w, leader, follower, third := startWithLedgerApart(t, s)
+		w, leader, follower, third := startWithMetadataApart(t, s)
 		w.writeNumbered(0, 14) // 7 in a segment
 		w.changeThrough(third, "local.retention.ms=-2")
 		w.writeNumbered(14, 40)

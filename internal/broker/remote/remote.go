@@ -48,11 +48,11 @@ type Options struct {
 type Storage struct {
 	Tier *tiered.Tier
 
-	o       Options
-	view    *view.View
-	ledger  *tiered.Ledger
-	reader  *tiered.Reader
-	deleted tiered.DeletedTopics
+	o              Options
+	view           *view.View
+	remoteMetadata *tiered.RemoteMetadata
+	reader         *tiered.Reader
+	deleted        tiered.DeletedTopics
 }
 
 // Remote records for which no disk has space may take 1/cacheMemoryShare of the memory limit, and
@@ -71,7 +71,7 @@ func Open(o Options) (*Storage, error) {
 			return nil, fmt.Errorf("open the object store for remote.log.storage.system.enable=true: %w", err)
 		}
 	}
-	ledger, err := tiered.NewLedger(tiered.LedgerOptions{
+	remoteMetadata, err := tiered.NewRemoteMetadata(tiered.RemoteMetadataOptions{
 		Broker: s.view.NodeID, Logger: logger, Client: s.ownClient(), Moved: func(p topicpartition.ByID) { s.Tier.Moved(p) },
 		Partitions: func(ctx context.Context) (int32, error) {
 			t, err := s.o.Topics.InternalTopic(ctx, records.RemoteTopic)
@@ -85,7 +85,7 @@ func Open(o Options) (*Storage, error) {
 		return nil, err
 	}
 	reader := tiered.NewReader(tiered.ReaderOptions{
-		Store: store, Catalog: ledger.Catalog, FS: s.o.Dirs.FS, Dirs: s.o.Dirs.Data(), Segments: s.o.Dirs.Segments,
+		Store: store, Catalog: remoteMetadata.Catalog, FS: s.o.Dirs.FS, Dirs: s.o.Dirs.Data(), Segments: s.o.Dirs.Segments,
 		Memory:  min(s.view.MemoryLimit()/cacheMemoryShare, maxCacheMemory),
 		Size:    func() int64 { return s.view.Config().Long("remote.log.index.file.cache.total.size.bytes") },
 		TTL:     c.Duration("remote.log.index.file.cache.ttl.ms"),
@@ -93,12 +93,12 @@ func Open(o Options) (*Storage, error) {
 		Rate:    func() int64 { return s.view.Config().Long("remote.log.manager.fetch.max.bytes.per.second") },
 		Arrived: func(p topicpartition.ByID) { s.o.Replicas().RemoteArrived(p.TopicID, p.Partition) }, Logger: logger,
 	})
-	s.ledger, s.reader = ledger, reader
+	s.remoteMetadata, s.reader = remoteMetadata, reader
 	s.Tier = tiered.NewTier(tiered.Options{
-		Reader: reader, Store: store, Ledger: ledger, Replicas: s.Replicas, Barrier: s.o.Dirs.Confirmer.Barrier, Claim: s.claimOptions(ledger),
+		Reader: reader, Store: store, RemoteMetadata: remoteMetadata, Replicas: s.Replicas, Barrier: s.o.Dirs.Confirmer.Barrier, Claim: s.claimOptions(remoteMetadata),
 		Replica: s.replica, StartMoved: func(p topicpartition.ByID) { s.o.Replicas().RemoteStartMoved(p.TopicID, p.Partition) },
 		Fencing: func() bool { return len(s.BrokersWithoutFencing()) == 0 }, Grace: s.grace,
-		Deleted: s.topicWasDeleted, LedgerLeaders: s.ledgerLeaders, LedgerReplica: s.ledgerReplica,
+		Deleted: s.topicWasDeleted, RemoteMetadataLeaders: s.remoteMetadataLeaders, RemoteMetadataReplica: s.remoteMetadataReplica,
 		Interval: c.Duration("remote.log.manager.task.interval.ms"), Logger: logger,
 		AtATime:          func() int { return s.view.Config().Int("remote.log.manager.copier.thread.pool.size") },
 		Settings:         s.settingsToKeep,
@@ -112,7 +112,7 @@ func Open(o Options) (*Storage, error) {
 func (s *Storage) CloseReader() { s.reader.Close() }
 
 // CloseMetadata stops reading __remote_log_metadata. It follows CloseReader, also if that hangs.
-func (s *Storage) CloseMetadata() { s.ledger.Close() }
+func (s *Storage) CloseMetadata() { s.remoteMetadata.Close() }
 
 // storeFile, in the directory of the metadata log, names the object store that this broker has
 // used.
@@ -120,7 +120,7 @@ const storeFile = "ottla-store"
 
 // claimOptions returns the evidence by which the broker tells a new store from an empty mount
 // point.
-func (s *Storage) claimOptions(ledger *tiered.Ledger) tiered.ClaimOptions {
+func (s *Storage) claimOptions(remoteMetadata *tiered.RemoteMetadata) tiered.ClaimOptions {
 	address, _ := s.view.Static.RemoteURL() // empty if Options.Store is set instead
 	return tiered.ClaimOptions{
 		ClusterID: s.view.ClusterID, Broker: s.view.NodeID, Address: address, FS: s.o.Dirs.FS, File: filepath.Join(s.view.Static.MetadataLogDir(), storeFile),
@@ -136,7 +136,7 @@ func (s *Storage) claimOptions(ledger *tiered.Ledger) tiered.ClaimOptions {
 			if s.view.Image().TopicByName(records.RemoteTopic) == nil {
 				return false, nil
 			}
-			return ledger.HasSegments(ctx)
+			return remoteMetadata.HasSegments(ctx)
 		},
 	}
 }
@@ -194,8 +194,8 @@ func (s *Storage) grace() time.Duration {
 	return s.view.Config().Duration("ottla.remote.delete.delay.ms")
 }
 
-// ledgerLeaders returns the leader of each partition of __remote_log_metadata.
-func (s *Storage) ledgerLeaders() []int32 {
+// remoteMetadataLeaders returns the leader of each partition of __remote_log_metadata.
+func (s *Storage) remoteMetadataLeaders() []int32 {
 	t := s.view.Image().TopicByName(records.RemoteTopic)
 	if t == nil {
 		return nil
@@ -207,19 +207,19 @@ func (s *Storage) ledgerLeaders() []int32 {
 	return leaders
 }
 
-// ledgerReplica returns a partition of __remote_log_metadata, if this broker leads it.
-func (s *Storage) ledgerReplica(partition int32) (tiered.LedgerReplica, bool) {
+// remoteMetadataReplica returns a partition of __remote_log_metadata, if this broker leads it.
+func (s *Storage) remoteMetadataReplica(partition int32) (tiered.RemoteMetadataReplica, bool) {
 	t := s.view.Image().TopicByName(records.RemoteTopic)
 	if t == nil {
-		return tiered.LedgerReplica{}, false
+		return tiered.RemoteMetadataReplica{}, false
 	}
 	p, err := s.o.Replicas().Get(t.ID, partition)
 	if err != nil {
-		return tiered.LedgerReplica{}, false
+		return tiered.RemoteMetadataReplica{}, false
 	}
 	log, epoch, leads := p.Leadership()
 	if !leads || !log.Config().CleanupDelete {
-		return tiered.LedgerReplica{}, false
+		return tiered.RemoteMetadataReplica{}, false
 	}
 	trim := func(ctx context.Context, offset int64) error {
 		if err := log.Flush(log.End().Offset); err != nil { // ottla.acks.durable may be false
@@ -233,7 +233,7 @@ func (s *Storage) ledgerReplica(partition int32) (tiered.LedgerReplica, bool) {
 		}
 		return p.SaveLogStart()
 	}
-	return tiered.LedgerReplica{Start: log.VerifiedStart(), LeaderEpoch: epoch, Trim: trim}, true
+	return tiered.RemoteMetadataReplica{Start: log.VerifiedStart(), LeaderEpoch: epoch, Trim: trim}, true
 }
 
 // Replicas yields the replicas here whose topics have remote storage, or have had it.

@@ -5,7 +5,7 @@ import (
 	"ottla/internal/coordinator/runner"
 )
 
-// charges keep the node's ledgers in step with the groups of a machine. Whatever changes a group
+// charges keep the node's trackers in step with the groups of a machine. Whatever changes a group
 // calls touch, and the end of the step charges the difference.
 type charges struct {
 	account *capacity.Account
@@ -23,7 +23,7 @@ type charge struct {
 	// owner is the first authenticated principal that has joined the group or committed for it.
 	owner string
 	// While the memory for members is scarce, footprint.members falls only when offsets are checked
-	// for expiry. So a member that restarts finds its place again, however full the ledger is.
+	// for expiry. So a member that restarts finds its place again, however full the tracker is.
 	footprint
 	touched bool
 }

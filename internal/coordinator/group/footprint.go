@@ -88,7 +88,7 @@ func (m *Machine) footprint(id string) footprint {
 		}
 	}
 	f.group += simpleGroupBytes
-	if g.hasMembers() { // so a packed group can get members, however full the ledger of groups is
+	if g.hasMembers() { // so a packed group can get members, however full the tracker of groups is
 		f.members += firstMemberBytes
 	} else if joined {
 		f.group += firstMemberBytes

@@ -65,12 +65,12 @@ func checkCharges(t tester, m *Machine) {
 	}
 }
 
-// A limitedWorld is a machine with ledgers, and a share coordinator. Its topic is "t".
+// A limitedWorld is a machine with trackers, and a share coordinator. Its topic is "t".
 type limitedWorld struct {
 	*world
-	ledgers capacity.Ledgers
-	shares  *share.Machine
-	discard bool // the log
+	trackers capacity.Trackers
+	shares   *share.Machine
+	discard  bool // the log
 }
 
 func newLimitedWorld(t *testing.T, partitions int32, set ...string) *limitedWorld {
@@ -83,8 +83,8 @@ func newLimitedWorld(t *testing.T, partitions int32, set ...string) *limitedWorl
 
 // load replays the log on a new node with so many bytes of memory.
 func (w *limitedWorld) load(memory int64) {
-	w.ledgers = capacity.NewLedgers(w.config, memory)
-	w.machine = New(w.image, w.config, w.ledgers.Open())
+	w.trackers = capacity.NewTrackers(w.config, memory)
+	w.machine = New(w.image, w.config, w.trackers.Open())
 	for _, r := range w.log {
 		w.machine.Replay(r)
 	}
@@ -136,7 +136,7 @@ func (w *limitedWorld) consumerBeat(principal, group, member string, epoch int32
 
 func (w *limitedWorld) used() (bytes int64) {
 	for _, kind := range Kinds {
-		bytes += w.ledgers[kind].Usage().Used
+		bytes += w.trackers[kind].Usage().Used
 	}
 	return bytes
 }
@@ -203,7 +203,7 @@ func TestRunawayIsRefusedAlone(t *testing.T) {
 				for accepted < 1000 && u.use(w, "User:a", fmt.Sprint("a", accepted)) == 0 {
 					accepted++
 				}
-				if used := w.ledgers[kind].Usage().Held["User:a"]; used < limit*0.65 || used > limit*0.8 || w.machine.groupCount() != accepted {
+				if used := w.trackers[kind].Usage().Held["User:a"]; used < limit*0.65 || used > limit*0.8 || w.machine.groupCount() != accepted {
 					t.Fatalf("%d groups were accepted, %d exist, and take %d bytes", accepted, w.machine.groupCount(), used)
 				}
 				for _, id := range []string{"before", "after a failover"} {
@@ -284,7 +284,7 @@ func TestOnlyNewOffsetsAreRefused(t *testing.T) {
 	w.topic("t", 3)
 	w.log = w.log[len(w.log)-2:] // compacted
 	w.load(1)
-	if held := w.ledgers[capacity.Groups].Usage().Held; len(held) != 1 || held["User:a"] == 0 {
+	if held := w.trackers[capacity.Groups].Usage().Held; len(held) != 1 || held["User:a"] == 0 {
 		t.Errorf("the first authenticated principal is not the owner: %v", held)
 	}
 	req := w.commitOf("g", "the id of a member")

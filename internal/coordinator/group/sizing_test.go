@@ -85,8 +85,8 @@ func TestThrowawayGroupsFit(t *testing.T) {
 		if t.Logf("%s: %d bytes of heap, %d during a survey, %d charged", app.name, heap, surveyed, charged); charged < heap || charged > surveyed {
 			t.Error("the charge has to lie between the two")
 		}
-		if len(w.machine.active) > 0 || w.ledgers[capacity.Members].Usage().Used > 0 {
-			t.Errorf("%s: %d groups are not packed, and members are charged %+v", app.name, len(w.machine.active), w.ledgers[capacity.Members].Usage())
+		if len(w.machine.active) > 0 || w.trackers[capacity.Members].Usage().Used > 0 {
+			t.Errorf("%s: %d groups are not packed, and members are charged %+v", app.name, len(w.machine.active), w.trackers[capacity.Members].Usage())
 		}
 	}
 }
@@ -189,7 +189,7 @@ func TestPatternSubscribersFit(t *testing.T) {
 	if heap > 4000 || charged < described*9/10 || charged > described*11/10 {
 		t.Error("equal topics have to share their memory, and the charge has to be within a tenth of the peak")
 	}
-	if u := w.ledgers[capacity.Members].Usage(); u.Used > u.Limit/2 {
+	if u := w.trackers[capacity.Members].Usage(); u.Used > u.Limit/2 {
 		t.Errorf("health would warn: %+v", u)
 	}
 }

@@ -74,7 +74,7 @@ func (m *Machine) keepUnread(pass *expiryPass, due []offsetKey) (keep bool) {
 }
 
 // scarcityInterval is how often a machine with kept groups looks whether memory is scarce. The
-// ledger is the node's, so the groups of another machine may have filled it.
+// tracker is the node's, so the groups of another machine may have filled it.
 const scarcityInterval = 5 * time.Second
 
 // setKept replaces the kept groups with those of a pass.

@@ -79,7 +79,7 @@ func TestKeptGroupsGoFirst(t *testing.T) {
 	w.advance(eightDays)
 	w.as("User:a", w.commitOf(idle[0], "")) // it has returned
 
-	groups := w.ledgers[capacity.Groups]
+	groups := w.trackers[capacity.Groups]
 	groups.Charge("User:b", 500_000-w.used()+2*each+1)
 	w.advance(scarcityInterval)
 	if !slices.Equal(w.evicted, idle[1:4]) {

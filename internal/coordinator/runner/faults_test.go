@@ -20,7 +20,7 @@ import (
 // A register counts the records of its log. An operation is the id of a record to write, or empty
 // to only read the count.
 type register struct {
-	ledger
+	txnMachine
 	count int
 }
 

@@ -38,11 +38,11 @@ type Refusal struct {
 	ClientID, ClientHost string
 }
 
-// A portion keeps the limits of a runner's ledgers in step with the partitions that it has loaded.
-// See [capacity.Ledger.SetPortion].
+// A portion keeps the limits of a runner's trackers in step with the partitions that it has loaded.
+// See [capacity.Tracker.SetPortion].
 type portion struct {
-	ledgers []*capacity.Ledger
-	mu      struct {
+	trackers []*capacity.Tracker
+	mu       struct {
 		sync.Mutex
 		loaded, hosted int
 		// usual is how many partitions this broker leads in a balanced cluster. The portion is
@@ -71,14 +71,14 @@ func (p *portion) addLoaded(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.loaded += n
-	for _, l := range p.ledgers {
-		l.SetPortion(max(p.mu.loaded, p.mu.usual), p.mu.hosted)
+	for _, t := range p.trackers {
+		t.SetPortion(max(p.mu.loaded, p.mu.usual), p.mu.hosted)
 	}
 }
 
 // newMachine gives the partition an empty machine. The caller has the turn.
 func (p *partition[Op]) newMachine() {
-	p.account = p.runner.options.Ledgers.Open()
+	p.account = p.runner.options.Trackers.Open()
 	p.machine = p.runner.options.New(p.known.image, p.known.Config, p.account)
 	p.runner.portion.addLoaded(1)
 }

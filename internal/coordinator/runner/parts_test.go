@@ -13,9 +13,9 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// A sweeper is a ledger whose operation sweep begins so many transactions, one in each part.
+// A sweeper is a txnMachine whose operation sweep begins so many transactions, one in each part.
 type sweeper struct {
-	*ledger
+	*txnMachine
 	beforePart func()
 }
 
@@ -24,11 +24,11 @@ type sweep int
 func (s sweeper) Step(now time.Time, t runner.Ticket, op any) runner.Output {
 	left, ok := op.(sweep)
 	if !ok {
-		return s.ledger.Step(now, t, op)
+		return s.txnMachine.Step(now, t, op)
 	}
 	s.beforePart()
 	if left == 1 {
-		return s.ledger.Step(now, t, begin{"last"})
+		return s.txnMachine.Step(now, t, begin{"last"})
 	}
 	s.now = now
 	s.become(fmt.Sprint(left), ongoing)
@@ -41,7 +41,7 @@ func TestEachPartIsAppendedBeforeTheNext(t *testing.T) {
 		var n *node
 		var ends []int64
 		n = newNode(t, "__transaction_state", func(*metadata.Image, *config.Config, *capacity.Account) runner.Machine[any] {
-			return sweeper{newLedger(nil, nil, nil).(*ledger), func() {
+			return sweeper{newTxnMachine(nil, nil, nil).(*txnMachine), func() {
 				_, end := n.log.Bounds()
 				ends = append(ends, end)
 			}}

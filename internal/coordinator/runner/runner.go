@@ -44,9 +44,9 @@ type Options[Op any] struct {
 	// New returns an empty machine, which charges its memory to the account. The runner closes that
 	// when it drops the machine.
 	New func(img *metadata.Image, c *config.Config, account *capacity.Account) Machine[Op]
-	// Ledgers are the node's; the zero value sets no limits. The machines charge those of Kinds.
-	Ledgers capacity.Ledgers
-	Kinds   []capacity.Kind
+	// Trackers are the node's; the zero value sets no limits. The machines charge those of Kinds.
+	Trackers capacity.Trackers
+	Kinds    []capacity.Kind
 	// Decode reads a record of the topic. A kind that it does not know is a *records.UnknownError.
 	Decode func(key, value []byte) (k, v records.Message, err error)
 	// Perform starts a task of a partition's machine; it does not block. leaderEpoch is this
@@ -105,7 +105,7 @@ func New[Op any](o Options[Op]) *Runner[Op] {
 	r := &Runner[Op]{options: o, loading: make(chan struct{}, maxLoading)}
 	r.mu.partitions = map[int32]*partition[Op]{}
 	for _, kind := range o.Kinds {
-		r.portion.ledgers = append(r.portion.ledgers, o.Ledgers[kind])
+		r.portion.trackers = append(r.portion.trackers, o.Trackers[kind])
 	}
 	r.current.Store(&surroundings{o.Settings, metadata.Empty})
 	return r

@@ -21,10 +21,10 @@ import (
 	"ottla/internal/record"
 )
 
-// A ledger is a small transaction coordinator. A transaction that ends is prepared first, which
+// A txnMachine is a small transaction coordinator. A transaction that ends is prepared first, which
 // the client is told. Then a task writes markers in other partitions, and what comes of it
 // completes the transaction. One that takes longer than its time is aborted.
-type ledger struct {
+type txnMachine struct {
 	now    time.Time
 	out    runner.Output
 	status map[string]int8
@@ -42,7 +42,7 @@ const (
 	completeAbort  int8 = 5
 )
 
-// Operations of a ledger.
+// Operations of a txnMachine.
 type (
 	begin   struct{ id string }
 	end     struct{ id string }
@@ -56,89 +56,89 @@ type markers struct {
 	commit bool
 }
 
-func newLedger(*metadata.Image, *config.Config, *capacity.Account) runner.Machine[any] {
-	return &ledger{status: map[string]int8{}, since: map[string]time.Time{}}
+func newTxnMachine(*metadata.Image, *config.Config, *capacity.Account) runner.Machine[any] {
+	return &txnMachine{status: map[string]int8{}, since: map[string]time.Time{}}
 }
 
-func (l *ledger) Replay(r runner.Record) {
+func (m *txnMachine) Replay(r runner.Record) {
 	id := r.Key.(*records.TransactionLogKey).TransactionalID
 	v := r.Value.(*records.TransactionLogValue)
-	l.status[id], l.since[id] = v.TransactionStatus, time.UnixMilli(v.TransactionStartTimestampMs)
+	m.status[id], m.since[id] = v.TransactionStatus, time.UnixMilli(v.TransactionStartTimestampMs)
 }
 
-func (l *ledger) become(id string, status int8) {
+func (m *txnMachine) become(id string, status int8) {
 	r := runner.Record{Key: &records.TransactionLogKey{TransactionalID: id},
-		Value: &records.TransactionLogValue{TransactionStatus: status, TransactionStartTimestampMs: l.now.UnixMilli()}}
-	l.out.Records = append(l.out.Records, r)
-	l.Replay(r)
-	l.finish(id)
+		Value: &records.TransactionLogValue{TransactionStatus: status, TransactionStartTimestampMs: m.now.UnixMilli()}}
+	m.out.Records = append(m.out.Records, r)
+	m.Replay(r)
+	m.finish(id)
 }
 
 // finish has the markers written of a transaction that is prepared.
-func (l *ledger) finish(id string) {
-	if s := l.status[id]; s == prepareCommit || s == prepareAbort {
-		l.out.Tasks = append(l.out.Tasks, markers{id, s == prepareCommit})
+func (m *txnMachine) finish(id string) {
+	if s := m.status[id]; s == prepareCommit || s == prepareAbort {
+		m.out.Tasks = append(m.out.Tasks, markers{id, s == prepareCommit})
 	}
 }
 
-func (l *ledger) take() runner.Output {
-	out := l.out
-	l.out = runner.Output{}
+func (m *txnMachine) take() runner.Output {
+	out := m.out
+	m.out = runner.Output{}
 	return out
 }
 
-func (l *ledger) Loaded(now time.Time) runner.Output {
-	l.now = now
-	for _, id := range slices.Sorted(maps.Keys(l.status)) {
-		l.finish(id)
+func (m *txnMachine) Loaded(now time.Time) runner.Output {
+	m.now = now
+	for _, id := range slices.Sorted(maps.Keys(m.status)) {
+		m.finish(id)
 	}
-	return l.take()
+	return m.take()
 }
 
-func (l *ledger) Step(now time.Time, t runner.Ticket, op any) runner.Output {
-	l.now = now
+func (m *txnMachine) Step(now time.Time, t runner.Ticket, op any) runner.Output {
+	m.now = now
 	var answer int8
 	switch op := op.(type) {
 	case begin:
-		l.become(op.id, ongoing)
+		m.become(op.id, ongoing)
 		answer = ongoing
 	case end:
-		l.become(op.id, prepareCommit)
+		m.become(op.id, prepareCommit)
 		answer = prepareCommit
 	case written:
-		if s := l.status[op.id]; s == prepareCommit || s == prepareAbort { // else it was completed after a task of an earlier leader
-			l.become(op.id, s+completeCommit-prepareCommit)
+		if s := m.status[op.id]; s == prepareCommit || s == prepareAbort { // else it was completed after a task of an earlier leader
+			m.become(op.id, s+completeCommit-prepareCommit)
 		}
 	case read:
-		answer = l.status[op.id]
+		answer = m.status[op.id]
 	}
-	l.out.Answers = append(l.out.Answers, runner.Answer{Ticket: t, Response: answer})
-	return l.take()
+	m.out.Answers = append(m.out.Answers, runner.Answer{Ticket: t, Response: answer})
+	return m.take()
 }
 
-func (l *ledger) Due() (at time.Time, ok bool) {
-	for id, since := range l.since {
-		if due := since.Add(txnTimeout); l.status[id] == ongoing && (!ok || due.Before(at)) {
+func (m *txnMachine) Due() (at time.Time, ok bool) {
+	for id, since := range m.since {
+		if due := since.Add(txnTimeout); m.status[id] == ongoing && (!ok || due.Before(at)) {
 			at, ok = due, true
 		}
 	}
 	return at, ok
 }
 
-func (l *ledger) Tick(now time.Time) runner.Output {
-	l.now = now
-	for _, id := range slices.Sorted(maps.Keys(l.since)) {
-		if l.status[id] == ongoing && !l.since[id].Add(txnTimeout).After(now) {
-			l.become(id, prepareAbort)
+func (m *txnMachine) Tick(now time.Time) runner.Output {
+	m.now = now
+	for _, id := range slices.Sorted(maps.Keys(m.since)) {
+		if m.status[id] == ongoing && !m.since[id].Add(txnTimeout).After(now) {
+			m.become(id, prepareAbort)
 		}
 	}
-	return l.take()
+	return m.take()
 }
 
-func (l *ledger) Configure(*config.Config) {}
-func (l *ledger) SetWritable(bool)         {}
+func (m *txnMachine) Configure(*config.Config) {}
+func (m *txnMachine) SetWritable(bool)         {}
 
-func (l *ledger) SetImage(time.Time, *metadata.Image, []runner.DeletedTopic) runner.Output {
+func (m *txnMachine) SetImage(time.Time, *metadata.Image, []runner.DeletedTopic) runner.Output {
 	return runner.Output{}
 }
 
@@ -210,7 +210,7 @@ func (n *node) want(what string, got, want any) {
 // operation, and a new leader begins again what an earlier one did not finish.
 func TestTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, "__transaction_state", newLedger, records.DecodeTransaction)
+		n := newNode(t, "__transaction_state", newTxnMachine, records.DecodeTransaction)
 		n.want("begin", n.do(begin{"a"})(), "1")
 		n.log.HoldHW = true
 		ended := n.do(end{"a"})
@@ -235,7 +235,7 @@ func TestTasks(t *testing.T) {
 // TestTime: what is due happens without an operation.
 func TestTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, "__transaction_state", newLedger, records.DecodeTransaction)
+		n := newNode(t, "__transaction_state", newTxnMachine, records.DecodeTransaction)
 		n.want("begin", n.do(begin{"a"})(), "1")
 		time.Sleep(txnTimeout - time.Millisecond)
 		n.want("state before the timeout", n.do(read{"a"})(), "1")
@@ -248,7 +248,7 @@ func TestTime(t *testing.T) {
 
 // A scribe writes the records that it is given, and remembers which transactions they were in.
 type scribe struct {
-	ledger
+	txnMachine
 	replayed []string
 	times    []string // of the records in replayed, each once
 }

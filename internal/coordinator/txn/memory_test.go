@@ -16,9 +16,9 @@ import (
 )
 
 // loadLimited replays the log on a node that has so many bytes for transactional ids.
-func (w *world) loadLimited(limit int64) *capacity.Ledger {
-	l := capacity.NewLedger(capacity.Transactions, limit)
-	w.machine = New(w.image, w.config, capacity.Ledgers{capacity.Transactions: l}.Open())
+func (w *world) loadLimited(limit int64) *capacity.Tracker {
+	l := capacity.NewTracker(capacity.Transactions, limit)
+	w.machine = New(w.image, w.config, capacity.Trackers{capacity.Transactions: l}.Open())
 	for _, r := range w.log {
 		w.machine.Replay(r)
 	}

@@ -66,11 +66,11 @@ func ResponseMemory(v *view.View, req kmsg.Request) int64 {
 	case *kmsg.OffsetFetchRequest:
 		return offsetsMemory(v, req)
 	case *kmsg.DescribeShareGroupOffsetsRequest:
-		return min(int64(len(req.Groups))*allTopicsMemory(img), offsetsFactor*v.Ledgers[capacity.Groups].Usage().Used)
+		return min(int64(len(req.Groups))*allTopicsMemory(img), offsetsFactor*v.Trackers[capacity.Groups].Usage().Used)
 	case *kmsg.DescribeTransactionsRequest:
 		return min(int64(len(req.TransactionalIDs))*allTopicsMemory(img), listingMemory(v, capacity.Transactions))
 	case *kmsg.ListTransactionsRequest:
-		bytes := transactionsFactor * v.Ledgers[capacity.Transactions].Usage().Used
+		bytes := transactionsFactor * v.Trackers[capacity.Transactions].Usage().Used
 		if req.TransactionalIDPattern != nil {
 			bytes += patternBytes
 		}
@@ -80,7 +80,7 @@ func ResponseMemory(v *view.View, req kmsg.Request) int64 {
 }
 
 func listingMemory(v *view.View, kind capacity.Kind) int64 {
-	return listingFactor * v.Ledgers[kind].Usage().Used
+	return listingFactor * v.Trackers[kind].Usage().Used
 }
 
 func allTopicsMemory(img *metadata.Image) int64 {
@@ -133,7 +133,7 @@ func offsetsMemory(v *view.View, req *kmsg.OffsetFetchRequest) int64 {
 	}
 	img, metadataBytes := v.Image(), v.Config().Bytes("offset.metadata.max.bytes")
 	ofGroup := allTopicsMemory(img) + int64(img.PartitionCount())*metadataBytes
-	stored := min(whole*ofGroup+named*metadataBytes, offsetsFactor*v.Ledgers[capacity.Groups].Usage().Used)
+	stored := min(whole*ofGroup+named*metadataBytes, offsetsFactor*v.Trackers[capacity.Groups].Usage().Used)
 	return stored + named*partitionEntryBytes
 }
 

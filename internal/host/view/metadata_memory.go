@@ -10,8 +10,8 @@ import (
 // It needs none of the other shares.
 const controllerFactor = 4
 
-// ledgerMemory returns the bytes of which each ledger's limit is a share.
-func (v *View) ledgerMemory() int64 {
+// trackerMemory returns the bytes of which each tracker's limit is a share.
+func (v *View) trackerMemory() int64 {
 	memory := v.MemoryLimit()
 	if v.Static.IsBroker() {
 		return memory
@@ -19,14 +19,14 @@ func (v *View) ledgerMemory() int64 {
 	return max(memory, controllerFactor*memory) // which may overflow
 }
 
-func staticLimits(l capacity.Ledgers) protocol.MemoryLimits {
-	limit := func(kind capacity.Kind) int64 { return l[kind].Usage().Limit }
+func staticLimits(trackers capacity.Trackers) protocol.MemoryLimits {
+	limit := func(kind capacity.Kind) int64 { return trackers[kind].Usage().Limit }
 	return protocol.MemoryLimits{Topics: limit(capacity.Topics), Partitions: limit(capacity.Partitions), ACLs: limit(capacity.ACLs), Users: limit(capacity.Users)}
 }
 
-// ChargeMetadata brings the ledgers of the metadata and of this node's replicas up to an image.
+// ChargeMetadata brings the trackers of the metadata and of this node's replicas up to an image.
 func (v *View) ChargeMetadata(img *metadata.Image) {
 	for _, p := range append(metadata.SharedPools(), metadata.ReplicaPool(v.NodeID)) {
-		v.Ledgers[p.Kind].Replace(img.Usage(p))
+		v.Trackers[p.Kind].Replace(img.Usage(p))
 	}
 }

@@ -25,9 +25,10 @@ type View struct {
 	Static      *config.Config // of file, environment and command line
 	// ClusterID is set once, by package bootstrap, before the metadata log is opened.
 	ClusterID string
-	// Ledgers count the memory of the state that clients have created, by [capacity.Kind].
-	Ledgers capacity.Ledgers
-	// StaticLimits are those of the ledgers that the controller enforces, without dynamic settings.
+	// Trackers count the memory of the state that clients have created, by [capacity.Kind].
+	Trackers capacity.Trackers
+	// StaticLimits are those of the trackers that the controller enforces, without dynamic
+	// settings.
 	StaticLimits protocol.MemoryLimits
 
 	config atomic.Pointer[config.Config]
@@ -41,8 +42,8 @@ type View struct {
 // New returns the view of a node that begins to start, and has no metadata yet.
 func New(static *config.Config, release string) *View {
 	v := &View{NodeID: static.NodeID(), Incarnation: uuid.Random(), Release: release, Began: time.Now(), Static: static}
-	v.Ledgers = capacity.NewLedgers(static, v.ledgerMemory())
-	v.StaticLimits = staticLimits(v.Ledgers)
+	v.Trackers = capacity.NewTrackers(static, v.trackerMemory())
+	v.StaticLimits = staticLimits(v.Trackers)
 	v.config.Store(static)
 	v.image.Store(metadata.Empty)
 	v.mu.changed = make(chan struct{})
@@ -54,7 +55,7 @@ func (v *View) Config() *config.Config { return v.config.Load() }
 
 // SetConfig puts a configuration in force.
 func (v *View) SetConfig(c *config.Config) {
-	v.Ledgers.Configure(c, v.ledgerMemory())
+	v.Trackers.Configure(c, v.trackerMemory())
 	v.config.Store(c)
 }
 

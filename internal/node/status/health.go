@@ -138,7 +138,7 @@ func (r *Reporter) facts() health.Facts {
 		Fenced: fencedBrokers(img), Certificates: r.o.Certificates.Health(time.Now()), Partitions: slices.Values(r.illPartitions(img)),
 		Protections: protections(img), IgnoredGroups: r.ignoredGroups(img), Uncovered: r.uncoveredTopics(img),
 	}
-	f.Memory, f.Heap = r.memory.look(time.Now(), r.view.Ledgers), heap()
+	f.Memory, f.Heap = r.memory.look(time.Now(), r.view.Trackers), heap()
 	f.Audit.Saving, f.Audit.Sending = r.o.Audit.Err()
 	if r.o.Lifecycle != nil {
 		f.State = r.o.Lifecycle.State().String()

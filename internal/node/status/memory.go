@@ -13,7 +13,7 @@ import (
 	"ottla/internal/observe/health"
 )
 
-// A memoryHistory keeps a copy of the ledgers for each minute of [health.MemoryWindow]. The zero
+// A memoryHistory keeps a copy of the trackers for each minute of [health.MemoryWindow]. The zero
 // value is ready for many goroutines.
 type memoryHistory struct {
 	mu      sync.Mutex
@@ -22,14 +22,14 @@ type memoryHistory struct {
 
 type memorySample struct {
 	at    time.Time
-	usage [len(capacity.Ledgers{})]capacity.Usage
+	usage [len(capacity.Trackers{})]capacity.Usage
 }
 
-// look returns what the ledgers hold now, and how they have changed.
-func (h *memoryHistory) look(now time.Time, ledgers capacity.Ledgers) (out []health.StateMemory) {
+// look returns what the trackers hold now, and how they have changed.
+func (h *memoryHistory) look(now time.Time, trackers capacity.Trackers) (out []health.StateMemory) {
 	sample := memorySample{at: now}
-	for kind, l := range ledgers {
-		sample.usage[kind] = l.Usage()
+	for kind, t := range trackers {
+		sample.usage[kind] = t.Usage()
 	}
 	oldest := h.add(sample)
 	for kind, u := range sample.usage {
@@ -49,7 +49,7 @@ func (h *memoryHistory) add(s memorySample) memorySample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.samples) == 0 {
-		h.samples = []memorySample{{at: s.at}} // a node starts with empty ledgers
+		h.samples = []memorySample{{at: s.at}} // a node starts with empty trackers
 	}
 	if s.at.Sub(h.samples[len(h.samples)-1].at) >= time.Minute {
 		h.samples = append(h.samples, s)
@@ -90,10 +90,10 @@ var (
 // namedPrincipals is how many principals have a series for each kind of state.
 const namedPrincipals = 5
 
-// collectMemory collects the metrics of a node's ledgers.
-func collectMemory(metrics chan<- prometheus.Metric, ledgers capacity.Ledgers) {
-	for _, l := range ledgers {
-		u := l.Usage()
+// collectMemory collects the metrics of a node's trackers.
+func collectMemory(metrics chan<- prometheus.Metric, trackers capacity.Trackers) {
+	for _, t := range trackers {
+		u := t.Usage()
 		kind := u.Kind.String()
 		metrics <- prometheus.MustNewConstMetric(stateBytes, prometheus.GaugeValue, float64(u.Used), kind)
 		metrics <- prometheus.MustNewConstMetric(stateLimit, prometheus.GaugeValue, float64(u.Limit), kind)

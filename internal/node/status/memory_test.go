@@ -10,13 +10,13 @@ import (
 )
 
 func TestMemoryWarningNamesWhoGrows(t *testing.T) {
-	ledger, now := capacity.NewLedger(capacity.Groups, 1000), time.Unix(0, 0)
+	tracker, now := capacity.NewTracker(capacity.Groups, 1000), time.Unix(0, 0)
 	var history memoryHistory
 	after := func(d time.Duration, phrases ...string) {
 		t.Helper()
 		var problems []health.Problem
 		for end := now.Add(d); now.Before(end); now = now.Add(lookInterval) {
-			problems = health.Problems(health.Facts{Memory: history.look(now, capacity.Ledgers{capacity.Groups: ledger})})
+			problems = health.Problems(health.Facts{Memory: history.look(now, capacity.Trackers{capacity.Groups: tracker})})
 		}
 		if len(problems) != min(len(phrases), 1) || !health.Healthy(problems) {
 			t.Fatalf("problems: %+v", problems)
@@ -27,25 +27,25 @@ func TestMemoryWarningNamesWhoGrows(t *testing.T) {
 			}
 		}
 	}
-	ledger.Charge("User:steady", 400)
+	tracker.Charge("User:steady", 400)
 	after(time.Hour)
-	ledger.Charge("User:runaway", 200)
+	tracker.Charge("User:runaway", 200)
 	after(time.Minute, "over half", "User:steady holds the most", "User:runaway has grown the most", "ottla.memory.groups.bytes")
-	ledger.NoteRefusal("User:runaway")
+	tracker.NoteRefusal("User:runaway")
 	after(time.Minute, "refuses", "1 request", "most recently of User:runaway")
-	ledger.Charge("User:runaway", -200)
+	tracker.Charge("User:runaway", -200)
 	after(health.MemoryWindow)
 }
 
 // TestWarningPrecedesRefusal: whatever others hold, health warns before a principal is refused.
 func TestWarningPrecedesRefusal(t *testing.T) {
 	for others := int64(0); others < 1000; others += 50 {
-		ledger, claim := capacity.NewLedger(capacity.Groups, 1000), capacity.Claim{Principal: "User:a", Bytes: 10}
-		ledger.Charge("User:other", others)
+		tracker, claim := capacity.NewTracker(capacity.Groups, 1000), capacity.Claim{Principal: "User:a", Bytes: 10}
+		tracker.Charge("User:other", others)
 		var problems []health.Problem
-		for refused := false; !refused; ledger.Charge(claim.Principal, claim.Bytes) {
-			problems = health.Problems(health.Facts{Memory: new(memoryHistory).look(time.Unix(0, 0), capacity.Ledgers{capacity.Groups: ledger})})
-			refused = ledger.Admit(claim) != nil
+		for refused := false; !refused; tracker.Charge(claim.Principal, claim.Bytes) {
+			problems = health.Problems(health.Facts{Memory: new(memoryHistory).look(time.Unix(0, 0), capacity.Trackers{capacity.Groups: tracker})})
+			refused = tracker.Admit(claim) != nil
 		}
 		if len(problems) != 1 || !strings.Contains(problems[0].What, "over half") {
 			t.Errorf("others hold %d bytes; before the first refusal: %+v", others, problems)

@@ -45,7 +45,7 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
-	collectMemory(metrics, m.r.view.Ledgers)
+	collectMemory(metrics, m.r.view.Trackers)
 	failed := 0
 	for _, d := range m.r.dirs.All() {
 		gauge(dirBytes, float64(d.Size()), d.Path())

@@ -33,7 +33,7 @@ var (
 		"ottla_topic_size_bytes for the 100 largest prefixes of topic names. The rest are summed as (other).", []string{"prefix", "tier"}, nil)
 )
 
-// usageMetrics reads the broker's [usage.Ledger] when Prometheus asks.
+// usageMetrics reads the broker's [usage.Recorder] when Prometheus asks.
 type usageMetrics struct{ source }
 
 // Describe implements prometheus.Collector.

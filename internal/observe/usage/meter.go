@@ -1,10 +1,10 @@
 // Package usage accounts for the load on a broker by user and client id, in bounded memory.
 //
 // Each connection counts in a [Meter] of its own, so a request takes no shared lock and allocates
-// nothing. The [Ledger] drains the meters into tables that keep the heaviest users and clients.
+// nothing. The [Recorder] drains the meters into tables that keep the heaviest users and clients.
 // Read [Meter.Request], then table.go.
 //
-// The lock order is Ledger.mu, a Meter, and a shard of a table or of the set of meters.
+// The lock order is Recorder.mu, a Meter, and a shard of a table or of the set of meters.
 package usage
 
 import (
@@ -82,20 +82,20 @@ func (c *Counts) weight() int64 { return c.Requests*RequestBytes + c.Produced + 
 // A Meter counts the load of one connection. The zero value is ready for many goroutines. The owner
 // calls Close when the connection has ended.
 type Meter struct {
-	mu     sync.Mutex
-	ledger *Ledger // nil before the first request
-	client Client
-	counts Counts // since the last drain
+	mu       sync.Mutex
+	recorder *Recorder // nil before the first request
+	client   Client
+	counts   Counts // since the last drain
 }
 
 // Request counts a request. All that is counted until the next one belongs to the same client. Only
-// a connection's first request, and a change of its client id, lock shards of the ledger.
-func (m *Meter) Request(l *Ledger, c Client) {
+// a connection's first request, and a change of its client id, lock shards of the recorder.
+func (m *Meter) Request(r *Recorder, c Client) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.ledger == nil {
-		m.ledger = l
-		l.meters.add(m)
+	if m.recorder == nil {
+		m.recorder = r
+		r.meters.add(m)
 	} else if c != m.client {
 		m.drainLocked()
 	}
@@ -124,13 +124,13 @@ func (m *Meter) Throttled(d time.Duration) {
 	m.counts.Throttled += d
 }
 
-// Close passes the last counts to the ledger, which then forgets the meter.
+// Close passes the last counts to the recorder, which then forgets the meter.
 func (m *Meter) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.ledger != nil {
+	if m.recorder != nil {
 		m.drainLocked()
-		m.ledger.meters.remove(m)
+		m.recorder.meters.remove(m)
 	}
 }
 
@@ -145,8 +145,8 @@ func (m *Meter) drainLocked() {
 		return
 	}
 	user := label(m.client.User)
-	m.ledger.users.add(Client{User: user}, m.counts)
-	m.ledger.clients.add(Client{user, label(m.client.ID)}, m.counts)
+	m.recorder.users.add(Client{User: user}, m.counts)
+	m.recorder.clients.add(Client{user, label(m.client.ID)}, m.counts)
 	m.counts = Counts{}
 }
 

@@ -21,22 +21,22 @@ func entryOf(entries []Entry, c Client) Entry {
 // A heavy client keeps exact counts, whether it came before the flood or during it.
 func TestFloodOfIDs(t *testing.T) {
 	const rounds, ids = 4, 10_000
-	l := NewLedger()
+	r := NewRecorder()
 	early, late := Client{"shop", "early"}, Client{"flood", "late"}
 	var first, second, flood Meter
 	for round := range rounds {
-		first.Request(l, early)
+		first.Request(r, early)
 		first.Produced(1 << 20)
 		if round >= 2 {
-			second.Request(l, late)
+			second.Request(r, late)
 			second.Fetched(2<<20, OtherRack)
 		}
-		l.rotate()
+		r.rotate()
 		for i := range ids {
-			flood.Request(l, Client{"flood", fmt.Sprint(round, "-", i)})
+			flood.Request(r, Client{"flood", fmt.Sprint(round, "-", i)})
 		}
 	}
-	s := l.Snapshot()
+	s := r.Snapshot()
 	if len(s.Clients) != 2 || s.Clients[0].Client != late {
 		t.Fatalf("%d clients are listed, want the two heavy ones in order", len(s.Clients))
 	}
@@ -49,8 +49,8 @@ func TestFloodOfIDs(t *testing.T) {
 			t.Errorf("counted %+v, want %+v", c.got, c.want)
 		}
 	}
-	for i := range l.clients {
-		if n := len(l.clients[i].accounts); n > shardAccounts {
+	for i := range r.clients {
+		if n := len(r.clients[i].accounts); n > shardAccounts {
 			t.Errorf("a shard has %d accounts", n)
 		}
 	}
@@ -58,68 +58,68 @@ func TestFloodOfIDs(t *testing.T) {
 
 func TestPastLoadExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLedger()
-		go func() { _ = l.Run(t.Context()) }()
+		r := NewRecorder()
+		go func() { _ = r.Run(t.Context()) }()
 		var m Meter
-		m.Request(l, Client{"a", "b"})
+		m.Request(r, Client{"a", "b"})
 		m.Produced(1 << 30)
 		time.Sleep(45 * time.Second)
-		if s := l.Snapshot(); s.Window != 45*time.Second || s.Users[0].Recent.Produced != 1<<30 {
+		if s := r.Snapshot(); s.Window != 45*time.Second || s.Users[0].Recent.Produced != 1<<30 {
 			t.Errorf("after 45 s: %+v", s)
 		}
 		time.Sleep(20 * time.Second)
-		if s := l.Snapshot(); s.Window != 35*time.Second || s.Users[0].Recent.Produced != 0 || s.Users[0].Total.Produced != 1<<30 {
+		if s := r.Snapshot(); s.Window != 35*time.Second || s.Users[0].Recent.Produced != 0 || s.Users[0].Total.Produced != 1<<30 {
 			t.Errorf("after 65 s: %+v", s)
 		}
 		time.Sleep(20 * time.Minute)
-		if s := l.Snapshot(); len(s.Users)+len(s.Clients) > 0 || s.All.Total.Produced != 1<<30 {
+		if s := r.Snapshot(); len(s.Users)+len(s.Clients) > 0 || s.All.Total.Produced != 1<<30 {
 			t.Errorf("after 21 min: %+v", s)
 		}
 	})
 }
 
 func TestShortConnections(t *testing.T) {
-	l := NewLedger()
+	r := NewRecorder()
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
 			for range 100 {
 				var m Meter
-				m.Request(l, Client{"a", "b"})
-				l.Snapshot()
+				m.Request(r, Client{"a", "b"})
+				r.Snapshot()
 				m.Throttled(time.Second)
 				m.Close()
 			}
 		})
 	}
 	all.Wait()
-	if got := l.Snapshot().Clients[0].Total; got != (Counts{Requests: 400, Throttled: 400 * time.Second}) {
+	if got := r.Snapshot().Clients[0].Total; got != (Counts{Requests: 400, Throttled: 400 * time.Second}) {
 		t.Errorf("counted %+v", got)
 	}
-	for i := range l.meters {
-		if len(l.meters[i].meters) > 0 {
-			t.Error("the ledger keeps a closed meter")
+	for i := range r.meters {
+		if len(r.meters[i].meters) > 0 {
+			t.Error("the recorder keeps a closed meter")
 		}
 	}
 }
 
 // The test holds all shared locks, so it hangs if a request takes one.
 func TestRequestSharesAndAllocatesNothing(t *testing.T) {
-	l, c := NewLedger(), Client{"a", "b"}
+	r, c := NewRecorder(), Client{"a", "b"}
 	var m Meter
-	m.Request(l, c)
-	l.mu.Lock()
+	m.Request(r, c)
+	r.mu.Lock()
 	for i := range shards {
-		l.users[i].Lock()
-		l.clients[i].Lock()
-		l.meters[i].Lock()
+		r.users[i].Lock()
+		r.clients[i].Lock()
+		r.meters[i].Lock()
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		m.Request(l, c)
+		m.Request(r, c)
 		m.Produced(1)
 		m.Fetched(1, SameRack)
 		m.Throttled(1)
-		l.Replicated(1, OtherRack)
+		r.Replicated(1, OtherRack)
 	}); n > 0 {
 		t.Errorf("%v allocations for a request", n)
 	}
@@ -127,12 +127,12 @@ func TestRequestSharesAndAllocatesNothing(t *testing.T) {
 
 // One invalid or repeated label would fail a whole scrape.
 func TestNamesAreLabels(t *testing.T) {
-	l, long := NewLedger(), strings.Repeat("€", 10_000)
+	r, long := NewRecorder(), strings.Repeat("€", 10_000)
 	var m Meter
 	for _, id := range []string{"\xff", "\xfe", long + "a", long + "b"} {
-		m.Request(l, Client{"u", id})
+		m.Request(r, Client{"u", id})
 	}
-	clients := l.Snapshot().Clients
+	clients := r.Snapshot().Clients
 	if len(clients) != 2 || slices.ContainsFunc(clients, func(e Entry) bool { return !utf8.ValidString(e.ID) || len(e.ID) > 300 }) {
 		t.Errorf("%+v", clients)
 	}

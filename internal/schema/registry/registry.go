@@ -126,7 +126,7 @@ type Registry struct {
 
 // Memory has the limits of a registry. The zero value has none.
 type Memory struct {
-	Stored *capacity.Ledger // of versions and configs
+	Stored *capacity.Tracker // of versions and configs
 	Budget budget.Budget
 }
 

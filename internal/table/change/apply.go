@@ -39,8 +39,8 @@ func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.Fi
 	result := Result{Table: b.table}
 	state := &result.Table.State
 	state.Marks = maps.Clone(b.marks)
-	v := b.ledger.newVerdict(b.table.Schema)
-	if len(state.Key) > 0 && (b.set != nil || b.ledger.cleared || len(b.migration.steps) > 0) {
+	v := b.resolver.newVerdict(b.table.Schema)
+	if len(state.Key) > 0 && (b.set != nil || b.resolver.cleared || len(b.migration.steps) > 0) {
 		result.Result, err = b.rewrite(ctx, dir, files, opts, v)
 	}
 	if errors.Is(err, datafile.ErrUnreadable) || errors.Is(err, datafile.ErrInvalidRow) || errors.Is(err, datafile.ErrOutside) {
@@ -76,13 +76,13 @@ func (b *Batch) rewrite(ctx context.Context, dir datafile.Dir, files []datafile.
 	if len(b.migration.steps) > 0 {
 		set.Rewrite = b.migration.rewrite(schema, v.fail)
 	}
-	if b.ledger.cleared {
+	if b.resolver.cleared {
 		set.Rewrite = v.clearing(set.Rewrite, schema)
 	}
 	var cleared, read []datafile.File
 	for _, f := range files {
 		switch times := timesOf(schema, f); {
-		case b.ledger.clears(times):
+		case b.resolver.clears(times):
 			cleared = append(cleared, f)
 		case set.Rewrite.Row != nil || !b.load.spares(times, b.table.State.Snapshot):
 			read = append(read, f)

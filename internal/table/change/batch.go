@@ -112,7 +112,7 @@ type Batch struct {
 	table     Table
 	set       *merge.Set // nil until the first change
 	migration migration  // of the stored rows, before the changes
-	ledger    ledger
+	resolver  resolver
 	load      load
 	marks     map[int32]Mark
 	unmarked  bool // the table may have changes from a partition that has no Mark
@@ -137,7 +137,7 @@ type plan struct {
 func NewBatch(format Format, table Table, o Options) (*Batch, error) {
 	b := &Batch{
 		format: format, options: o, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State),
-		marks: map[int32]Mark{}, ledger: newLedger(table.State.Order, o), unmarked: len(table.State.Key) > 0, past: past{topic: o.Topic},
+		marks: map[int32]Mark{}, resolver: newResolver(table.State.Order, o), unmarked: len(table.State.Key) > 0, past: past{topic: o.Topic},
 	}
 	maps.Copy(b.marks, table.State.Marks)
 	if _, err := merge.NewSet(table.Schema, table.State.Key); err != nil && len(table.State.Key) > 0 {
@@ -225,7 +225,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	if e.altered != nil && !accepted && !e.State.Empty {
 		return e.altered
 	}
-	if e.migrates && (b.set != nil || b.ledger.cleared || !b.migration.admits(e.steps)) {
+	if e.migrates && (b.set != nil || b.resolver.cleared || !b.migration.admits(e.steps)) {
 		return ErrCommitFirst
 	}
 	p, err := b.project(e)
@@ -315,21 +315,21 @@ func (b *Batch) collect(e *event, p *plan) {
 	}
 	switch {
 	case e.truncates && e.altered == nil:
-		b.ledger.clear(b.set, Clearing{Stamp: e.stamp()})
+		b.resolver.clear(b.set, Clearing{Stamp: e.stamp()})
 		b.table.State.Empty = b.options.Partitions == 1
 	case starts && b.options.Rebuilding:
 		first := e.stamp()
 		if s := b.table.State.Snapshot; s.Ms == e.at.Ms { // A broker may stamp its other rows earlier.
 			first.Ms = min(first.Ms, s.SentMs)
 		}
-		b.ledger.clear(b.set, Clearing{Stamp: first, Snapshot: true})
+		b.resolver.clear(b.set, Clearing{Stamp: first, Snapshot: true})
 	}
 	for n, c := range e.changes {
 		if c.op == opMove {
 			b.moves.add(b.set, c.row, e.changes[n-1].row)
 			continue
 		}
-		if !b.ledger.admitChange(b.set, e, &c, p) {
+		if !b.resolver.admitChange(b.set, e, &c, p) {
 			continue
 		}
 		switch c.op {

@@ -56,7 +56,7 @@ func (b *Batch) Compacted(partition int32, end int64) {
 }
 
 // Drained reports that the Batch has all records of all partitions, as of one time.
-func (b *Batch) Drained() { b.ledger.drained = true }
+func (b *Batch) Drained() { b.resolver.drained = true }
 
 // mark sets e.trust, and returns the Mark after the event.
 func (b *Batch) mark(e *event) Mark {

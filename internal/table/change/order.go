@@ -138,8 +138,8 @@ func (h *keyHistory) saw(partition int32) bool {
 	return h.last.Partition == partition || slices.Contains(h.others, partition)
 }
 
-// A ledger decides which of a Batch's changes of a key is the last.
-type ledger struct {
+// A resolver decides which of a Batch's changes of a key is the last.
+type resolver struct {
 	Order
 	options Options
 	cleared bool // by this Batch
@@ -148,7 +148,7 @@ type ledger struct {
 	arena   typed.Arena
 }
 
-func newLedger(o Order, options Options) ledger { return ledger{Order: o, options: options} }
+func newResolver(o Order, options Options) resolver { return resolver{Order: o, options: options} }
 
 // precedes reports whether a change came before the last clearing. known is false for a guess.
 func (o *Order) precedes(s Stamp) (precedes, known bool) {
@@ -161,41 +161,41 @@ func (o *Order) precedes(s Stamp) (precedes, known bool) {
 
 // clear removes the changes of set, which may be nil, that precede c. Apply removes the stored
 // rows.
-func (l *ledger) clear(set *merge.Set, c Clearing) {
-	if superseded, _ := l.precedes(c.Stamp); superseded && c.Partition != l.Cleared.Partition {
+func (r *resolver) clear(set *merge.Set, c Clearing) {
+	if superseded, _ := r.precedes(c.Stamp); superseded && c.Partition != r.Cleared.Partition {
 		return
 	}
-	l.Cleared, l.cleared = &c, true
+	r.Cleared, r.cleared = &c, true
 	if set == nil {
 		return
 	}
 	set.Forget(func(tag any) bool {
 		h, _ := tag.(*keyHistory)
-		return h != nil && l.isCleared(h.last)
+		return h != nil && r.isCleared(h.last)
 	})
 }
 
-func (l *ledger) isCleared(s Stamp) bool {
-	precedes, known := l.precedes(s)
+func (r *resolver) isCleared(s Stamp) bool {
+	precedes, known := r.precedes(s)
 	if !known {
-		l.err = errUncleared
+		r.err = errUncleared
 	}
 	return precedes
 }
 
 // clears reports whether the Batch removes all rows of a file.
-func (l *ledger) clears(times span) bool {
-	return l.cleared && (l.options.Partitions == 1 || times.known && times.toMs < l.Cleared.Ms-skewMs)
+func (r *resolver) clears(times span) bool {
+	return r.cleared && (r.options.Partitions == 1 || times.known && times.toMs < r.Cleared.Ms-skewMs)
 }
 
 // admitChange reports whether a change is the last of its key so far.
-func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool {
+func (r *resolver) admitChange(set *merge.Set, e *event, c *change, p *plan) bool {
 	at := e.stamp()
 	// Its own partition is read in order, also if offsets have gone back after a divergence.
-	if l.Cleared != nil && l.Cleared.Partition != at.Partition && !l.Cleared.begins(e) && l.isCleared(at) {
+	if r.Cleared != nil && r.Cleared.Partition != at.Partition && !r.Cleared.begins(e) && r.isCleared(at) {
 		return false
 	}
-	l.arena.Reset()
+	r.arena.Reset()
 	h, _ := set.Tag(c.row).(*keyHistory)
 	switch {
 	case h == nil:
@@ -204,11 +204,11 @@ func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool 
 	case e.ifStored && h.deleted:
 		return false
 	case h.last.Partition != at.Partition:
-		if !l.crosses(h, at, c, set.Row(c.row, &l.arena), p) {
+		if !r.crosses(h, at, c, set.Row(c.row, &r.arena), p) {
 			return false
 		}
 	case h.mismatch == nil && e.trust != distrusted:
-		h.mismatch = e.expectation(c, p).check(p.schema, set.Row(c.row, &l.arena), h.last, &l.arena)
+		h.mismatch = e.expectation(c, p).check(p.schema, set.Row(c.row, &r.arena), h.last, &r.arena)
 	}
 	h.unordered, h.ifStored = h.unordered && at.Ms <= h.last.Ms, h.ifStored && e.ifStored
 	h.last, h.deleted, h.partial = at, c.op == opDelete, len(c.keep) > 0
@@ -216,8 +216,8 @@ func (l *ledger) admitChange(set *merge.Set, e *event, c *change, p *plan) bool 
 }
 
 // crosses orders a change after one from another partition, whose row is pending.
-func (l *ledger) crosses(h *keyHistory, at Stamp, c *change, pending typed.Value, p *plan) (isLater bool) {
-	l.moved(at, h.last)
+func (r *resolver) crosses(h *keyHistory, at Stamp, c *change, pending typed.Value, p *plan) (isLater bool) {
+	r.moved(at, h.last)
 	order, loser := at.compare(h.last), h.last.Partition
 	if order < 0 {
 		loser = at.Partition
@@ -232,7 +232,7 @@ func (l *ledger) crosses(h *keyHistory, at Stamp, c *change, pending typed.Value
 
 // A verdict compares a Batch's changes with the stored rows, in one Apply.
 type verdict struct {
-	ledger
+	resolver
 	schema                                 typed.Type
 	columns                                []int // all of the source
 	partition, offset, timestamp, position int   // positions in schema, or -1
@@ -242,9 +242,9 @@ type verdict struct {
 	unprovedMs int64
 }
 
-func (l *ledger) newVerdict(schema typed.Type) *verdict {
+func (r *resolver) newVerdict(schema typed.Type) *verdict {
 	v := &verdict{
-		ledger: *l, schema: schema, deletes: map[uint64]Delete{}, position: slices.IndexFunc(schema.Fields, isPosition),
+		resolver: *r, schema: schema, deletes: map[uint64]Delete{}, position: slices.IndexFunc(schema.Fields, isPosition),
 		partition: schema.Index(rows.PartitionColumn), offset: schema.Index(rows.OffsetColumn), timestamp: schema.Index(rows.TimestampColumn),
 	}
 	for i := range schema.Fields {
@@ -252,7 +252,7 @@ func (l *ledger) newVerdict(schema typed.Type) *verdict {
 			v.columns = append(v.columns, i)
 		}
 	}
-	for _, d := range l.Deletes {
+	for _, d := range r.Deletes {
 		v.deletes[d.Key] = d
 	}
 	return v

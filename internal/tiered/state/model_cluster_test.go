@@ -10,8 +10,8 @@ import (
 	"ottla/internal/base/uuid"
 )
 
-// This file has what surrounds tiered storage in the model: the controller, the ledger, the store,
-// replication, and the brokers' own retention and compaction.
+// This file has what surrounds tiered storage in the model: the controller, the remote metadata,
+// the store, replication, and the brokers' own retention and compaction.
 
 const modelGrace = time.Hour
 
@@ -21,14 +21,14 @@ var unlimited = Retention{Bytes: -1, Age: -1}
 type model struct {
 	metadata // the controller's
 	oracle
-	now      int64 // ms
-	brokers  []*broker
-	ledger   []*entry
-	inFlight []*entry   // their writers have given up
-	latest   *Partition // has applied the whole ledger
-	objects  []*object  // all that were ever begun
-	problem  string     // the first violation
-	notes    []string   // responses to clients, for scripts
+	now            int64 // ms
+	brokers        []*broker
+	remoteMetadata []*entry
+	inFlight       []*entry   // their writers have given up
+	latest         *Partition // has applied all of the remote metadata
+	objects        []*object  // all that were ever begun
+	problem        string     // the first violation
+	notes          []string   // responses to clients, for scripts
 }
 
 // metadata is what brokers learn from the controller, each at its own time.
@@ -48,12 +48,12 @@ type broker struct {
 	log     *diskLog
 	inSync  bool
 	state   *Partition
-	applied int     // records of the ledger
-	loaded  bool    // it has read the ledger since its metadata changed
+	applied int     // records of the remote metadata
+	loaded  bool    // it has read the remote metadata since its cluster metadata changed
 	tasks   []*task // paused
 }
 
-// An entry is a record of the ledger.
+// An entry is a record of the remote metadata.
 type entry struct {
 	Record
 	graceless bool // its writer was entitled to skip the grace time
@@ -116,27 +116,27 @@ func applied(p *Partition, e *entry) *Partition {
 	return p
 }
 
-// land appends a record to the ledger.
+// land appends a record to the remote metadata.
 func (m *model) land(e *entry) {
-	m.ledger, m.latest = append(m.ledger, e), applied(m.latest, e)
+	m.remoteMetadata, m.latest = append(m.remoteMetadata, e), applied(m.latest, e)
 	m.observe(e)
 }
 
 // repeat appends the nth last record again. An announcement does not come after the deletion of its
 // segment: the machine has forgotten the id by then.
 func (m *model) repeat(n int) {
-	if n > len(m.ledger) {
+	if n > len(m.remoteMetadata) {
 		return
 	}
-	if e := m.ledger[len(m.ledger)-n]; e.Kind != Announce || m.latest.StateOf(e.Segment.ID) != Deleted {
+	if e := m.remoteMetadata[len(m.remoteMetadata)-n]; e.Kind != Announce || m.latest.StateOf(e.Segment.ID) != Deleted {
 		m.land(e)
 	}
 }
 
-// replay has a broker apply the first n records of the ledger.
+// replay has a broker apply the first n records of the remote metadata.
 func (m *model) replay(b *broker, n int) {
 	for ; b.applied < n; b.applied++ {
-		b.state = applied(b.state, m.ledger[b.applied])
+		b.state = applied(b.state, m.remoteMetadata[b.applied])
 	}
 }
 
@@ -205,7 +205,7 @@ func (m *model) recoverLog(b *broker) {
 		return
 	}
 	m.land(&entry{Record: Record{Kind: Lead, Epoch: b.epoch, Time: m.now}})
-	m.replay(b, len(m.ledger))
+	m.replay(b, len(m.remoteMetadata))
 	p := b.state
 	floor := p.BoundsIn(l).Floor
 	if newest := p.Newest(); newest != nil && (empty || p.IsAheadOf(l, l.first, l.end(), l.latest())) {
@@ -330,7 +330,7 @@ func (m *model) fetch(b *broker) {
 // takeUp starts a follower's log after what the leader has only in the store.
 func (m *model) takeUp(b *broker) bool {
 	from := m.leader.log
-	m.replay(b, len(m.ledger))
+	m.replay(b, len(m.remoteMetadata))
 	last := from.history[from.localStart()-1]
 	s := b.state.FindWrittenIn(last.offset, last.epoch)
 	if s == nil {

@@ -15,7 +15,7 @@ type task struct {
 	kind    string
 	basis   metadata // the broker's, when the task began
 	stack   []action // the last one is next
-	sending *entry   // stamped, and not yet in the ledger
+	sending *entry   // stamped, and not yet in the remote metadata
 	copying *object
 }
 
@@ -94,21 +94,21 @@ func (t *task) snapshot() *Replica {
 
 func (t *task) load() {
 	if !t.loaded {
-		t.m.replay(t.broker, len(t.m.ledger))
+		t.m.replay(t.broker, len(t.m.remoteMetadata))
 		t.loaded = true
 	}
 }
 
 func (t *task) barrier() action { return action{"barrier", func() { t.m.inform(t.broker) }} }
 
-// write stamps a record, appends it to the ledger, and reads it back.
+// write stamps a record, appends it to the remote metadata, and reads it back.
 func (t *task) write(name string, e *entry) action {
 	return call(func() {
 		e.Time, t.sending = t.m.now, e
 		t.then(action{name, func() {
 			t.sending = nil
 			t.m.land(e)
-			n := len(t.m.ledger)
+			n := len(t.m.remoteMetadata)
 			t.then(action{"readback", func() { t.m.replay(t.broker, n) }})
 		}})
 	})
@@ -375,7 +375,7 @@ func (t *task) sweep() {
 	if t.m.inform(t.broker); !t.dropped {
 		return
 	}
-	t.m.replay(t.broker, len(t.m.ledger))
+	t.m.replay(t.broker, len(t.m.remoteMetadata))
 	d, epoch := t.state.Sweep(t.settings.Grace, t.m.now)
 	if t.state.Len() > 0 || t.state.Epoch() != NoEpoch { // else the Catalog has no such partition
 		t.basis = t.metadata
@@ -389,7 +389,7 @@ func (t *task) sweep() {
 func (t *task) workAsLegacy() {
 	m, l := t.m, t.log
 	m.inform(t.broker)
-	m.replay(t.broker, len(m.ledger))
+	m.replay(t.broker, len(m.remoteMetadata))
 	t.basis = t.metadata
 	if l.copiedTo = min(l.end(), t.state.CopiedTo(t.snapshot())); !t.leads() || !t.settings.Enabled {
 		return

@@ -11,7 +11,7 @@ import (
 type oracle struct {
 	history   []*record // of the leader, by offset
 	lineage   epochs    // of history
-	fence     int32     // the highest leader epoch in the ledger
+	fence     int32     // the highest leader epoch in the remote metadata
 	droppedAt int64     // ms
 	buffer    []*record // for read
 
@@ -42,7 +42,7 @@ type fate struct {
 type objectFate struct {
 	wasReadable, readable bool
 	retiredAt             int64 // when it ceased to be readable, ms
-	unfenced              bool  // its records in the ledger have no epoch
+	unfenced              bool  // its records in the remote metadata have no epoch
 	late                  bool  // it was uploaded after it was given up, so only its writer removes it
 }
 
@@ -103,8 +103,8 @@ func (m *model) mayBeGone(r *record) bool {
 // allowUncleanElection notes what the store cannot save when a broker is elected uncleanly.
 func (m *model) allowUncleanElection(b *broker) {
 	m.mayFork = m.mayFork || !b.isTiered() || m.wasMixed && m.hasUnfencedCopies()
-	// A replica keeps its start. If the ledger never had that as its floor, an earlier such
-	// election may have reused the offsets below it.
+	// A replica keeps its start. If the remote metadata never had that as its floor, an earlier
+	// such election may have reused the offsets below it.
 	for _, r := range between(m.history, sharedLength(m.history, b.log.history), b.log.first) {
 		if m.mayFork || b.log.first <= m.deletedAtOnceTo {
 			r.forfeit, m.mayFork = true, true
@@ -138,7 +138,7 @@ func (m *model) adopt(history []*record) {
 	}
 }
 
-// observe notes what a record of the ledger has changed for readers.
+// observe notes what a record of the remote metadata has changed for readers.
 func (m *model) observe(e *entry) {
 	if e.Kind == Update {
 		m.observeObject(m.objectOf(&e.Segment), e)

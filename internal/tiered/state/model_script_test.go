@@ -12,7 +12,7 @@ import (
 // TestScripts runs the files in testdata. The command `model` makes a cluster, see options, and
 // `run` continues with it. Both take one step a line, see verbs, and print the state:
 //
-//	ledger: epoch 1, floor 0, start 2
+//	remote metadata: epoch 1, floor 0, start 2
 //	store: [0-1 a0 b1] [2-3 c2 A3 copying]
 //	broker 1: from 0, disk [c2 A3] [d4], leader
 //	consumer: c2 A3 d4
@@ -101,13 +101,13 @@ func (o *object) String() string {
 
 func (m *model) String() string {
 	b, _ := m.latest.Bounds()
-	ledger := fmt.Sprintf("ledger: epoch %d, floor %d, start %d", m.latest.Epoch(), b.Floor, b.Start) +
+	remoteMetadata := fmt.Sprintf("remote metadata: epoch %d, floor %d, start %d", m.latest.Epoch(), b.Floor, b.Start) +
 		when(b.Phase == Disabled, ", disabled") + when(b.Phase == Dropped, ", dropped")
 	store := "store:"
 	for _, s := range m.latest.Segments() {
 		store += fmt.Sprintf(" [%s%s%s]", m.objectOf(s), when(s.State == Copying, " copying"), when(s.State == Deleting, " deleting"))
 	}
-	lines := append(slices.Clip(m.notes), ledger, store)
+	lines := append(slices.Clip(m.notes), remoteMetadata, store)
 	if !m.dropped {
 		for _, b := range m.brokers {
 			lines = append(lines, m.describe(b))

@@ -86,8 +86,8 @@ var verbs = []verb{
 	}},
 	{"timeout", 4, mostlyLeader, nil, nil, on((*model).timeOut)},
 
-	// The ledger. land appends the oldest record whose writer has timed out or restarted.
-	{"replay", 3, anyBroker, nil, nil, func(m *model, b *broker, _ step) { m.replay(b, len(m.ledger)) }},
+	// The remote metadata. land appends the oldest record whose writer has timed out or restarted.
+	{"replay", 3, anyBroker, nil, nil, func(m *model, b *broker, _ step) { m.replay(b, len(m.remoteMetadata)) }},
 	{"land", 3, cluster, nil, nil, func(m *model, _ *broker, _ step) { m.landOldest() }},
 	{"repeat", 2, cluster, strings.Fields("1 2 3 5 8"), nil, func(m *model, _ *broker, s step) { m.repeat(int(number(s.arg))) }},
 
@@ -138,7 +138,7 @@ func (m *model) startTrim(b *broker, s step) {
 }
 
 func (m *model) offload(b *broker) {
-	m.replay(b, len(m.ledger))
+	m.replay(b, len(m.remoteMetadata))
 	m.start(b, "pass", "", (*task).work)
 	m.retain(b)
 }
@@ -163,11 +163,11 @@ func (m *model) settle() {
 		m.landOldest()
 	}
 	for round, quiet := 0, 0; quiet < 2 && m.problem == ""; round++ {
-		written := len(m.ledger)
+		written := len(m.remoteMetadata)
 		m.now += (3 * time.Hour).Milliseconds()
 		m.check()
 		m.quietRound()
-		if quiet++; len(m.ledger) > written {
+		if quiet++; len(m.remoteMetadata) > written {
 			quiet = 0
 		}
 		if round == 20 {

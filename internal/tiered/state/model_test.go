@@ -10,22 +10,23 @@ import (
 	"testing"
 )
 
-// The model runs one tiered partition: a ledger, a store, and replicas that each have their own
-// segments, their own replay of the ledger and their own late metadata. The decisions are those of
-// this package. All else is as simple as possible, and nothing happens except by a step.
+// The model runs one tiered partition: remote metadata, a store, and replicas that each have their
+// own segments, their own replay of the remote metadata and their own late cluster metadata. The
+// decisions are those of this package. All else is as simple as possible, and nothing happens
+// except by a step.
 //
 //	model_steps_test.go    the steps
 //	model_oracle_test.go   what is checked after each
 //	model_driver_test.go   package tiered, split wherever it can pause or die
-//	model_cluster_test.go  controller, ledger, store and replication
+//	model_cluster_test.go  controller, remote metadata, store and replication
 //	model_log_test.go      a replica's disk
 //	model_script_test.go   the scripts in testdata
 //
 // A seed determines a run. A run that fails is shrunk, and printed as a script. Commit that to
 // testdata with the fix.
 //
-// The model has no transactions, no restore, no damage to a disk, the store or the ledger, and one
-// clock.
+// The model has no transactions, no restore, no damage to a disk, the store or the remote metadata,
+// and one clock.
 
 var (
 	seedFlag  = flag.Uint64("seed", 1, "the model's first seed")

@@ -67,13 +67,13 @@ func TestRemoteStorageExchange(t *testing.T) {
 // records of __remote_log_metadata with a snapshot.
 func (b *broker) causeSnapshot(t *testing.T) {
 	t.Helper()
-	const segments, topic, ledger = 80, "expiring", "__remote_log_metadata"
+	const segments, topic, metadataTopic = 80, "expiring", "__remote_log_metadata"
 	offset := func(list func(context.Context, ...string) (kadm.ListedOffsets, error)) int64 {
-		listed, err := list(t.Context(), ledger)
+		listed, err := list(t.Context(), metadataTopic)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return listed[ledger][0].Offset
+		return listed[metadataTopic][0].Offset
 	}
 	before := offset(b.admin.ListEndOffsets)
 	b.create(t, topic, 1, "remote.storage.enable=true", "segment.ms=60000", "local.retention.bytes=1")

@@ -103,10 +103,11 @@ func electPreferred(r *run, s step) {
 
 // electUnclean has any replica of partition 0 of a topic lead, if it has no leader. The partition
 // may then lose records, but has to recover, and serves no aborted ones. It keeps what is in the
-// object store: see watchStore. With "ledger", __remote_log_metadata has such an election first.
+// object store: see watchStore. With "remote-metadata", __remote_log_metadata has such an election
+// first.
 func electUnclean(r *run, s step) {
 	withTopic(r, s, func(c *client, t *topic) {
-		if s.bool("ledger") {
+		if s.bool("remote-metadata") {
 			c.admin(election(uncleanElection, records.RemoteTopic, 0), kerr.ElectionNotNeeded, kerr.EligibleLeadersNotAvailable)
 		}
 		p := t.partition(0)

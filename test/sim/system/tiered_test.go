@@ -143,9 +143,9 @@ func runOtherCluster(r *run, s step) {
 	r.sleep(s.duration("for"))
 }
 
-// loseLedger stops all brokers, and removes their replicas of __remote_log_metadata. That may cost
-// no record of another topic.
-func loseLedger(r *run, s step) {
+// loseRemoteMetadata stops all brokers, and removes their replicas of __remote_log_metadata. That
+// may cost no record of another topic.
+func loseRemoteMetadata(r *run, s step) {
 	r.history.noteDamage(false, true)
 	for _, m := range r.machines[:r.brokers] {
 		defer m.count(&m.faults.down)()

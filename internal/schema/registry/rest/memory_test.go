@@ -106,8 +106,8 @@ func TestSchemaBeyondTheMemory(t *testing.T) {
 }
 
 func TestLimitOfStoredSchemas(t *testing.T) {
-	log, ledger := newMemoryLog(), capacity.NewLedger(capacity.Schemas, 32<<10)
-	h := handlerWithin(log, registry.Memory{Stored: ledger})
+	log, tracker := newMemoryLog(), capacity.NewTracker(capacity.Schemas, 32<<10)
+	h := handlerWithin(log, registry.Memory{Stored: tracker})
 	const first, second = `{"schema":"\"int\""}`, `{"schema":"\"long\""}`
 	admits := func(user, method, path, body string) bool {
 		t.Helper()
@@ -128,26 +128,26 @@ func TestLimitOfStoredSchemas(t *testing.T) {
 		admits("runaway", "POST", fmt.Sprintf("/subjects/s%d/versions", i), first)
 		admits("runaway", "PUT", fmt.Sprintf("/config/c%d", i), `{"compatibility":"NONE"}`)
 	}
-	if used := ledger.Usage().Used; used < 23<<10 || used > 24<<10 {
+	if used := tracker.Usage().Used; used < 23<<10 || used > 24<<10 {
 		t.Errorf("one principal holds %d bytes, want three quarters", used)
 	}
 	expect(true, "runaway", "POST", "/subjects/s0/versions", second)
 	expect(true, "team", "POST", "/subjects/team/versions", first)
-	held := ledger.Usage().Held
+	held := tracker.Usage().Held
 	expect(true, "admin", "DELETE", "/subjects/s1/versions/1", "")
 
 	// A restart with a lower limit loads all, for the same owners.
-	ledger = capacity.NewLedger(capacity.Schemas, 16<<10)
-	h = handlerWithin(log, registry.Memory{Stored: ledger})
+	tracker = capacity.NewTracker(capacity.Schemas, 16<<10)
+	h = handlerWithin(log, registry.Memory{Stored: tracker})
 	expect(true, "runaway", "POST", "/subjects/s20/versions", first)
 	expect(true, "runaway", "PUT", "/config/c0", `{"compatibility":"FULL_TRANSITIVE"}`)
 	expect(false, "runaway", "POST", "/subjects/new/versions", first)
-	if now := ledger.Usage().Held; !maps.Equal(now, held) {
+	if now := tracker.Usage().Held; !maps.Equal(now, held) {
 		t.Errorf("after a restart %v, and before it %v", now, held)
 	}
 	expect(true, "team", "POST", "/subjects/team2/versions", first)
 	expect(true, "runaway", "DELETE", "/subjects/s1?permanent=true", "")
-	if ledger.Usage().Held["User:runaway"] >= held["User:runaway"] {
+	if tracker.Usage().Held["User:runaway"] >= held["User:runaway"] {
 		t.Error("a permanent deletion has freed nothing")
 	}
 }

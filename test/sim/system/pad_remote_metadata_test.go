@@ -14,13 +14,13 @@ import (
 // own topics write too few records there.
 func (d *draw) drawPadding() {
 	if d.tiered && d.chance(70) {
-		d.addStep(0, "pad-ledger", fmt.Sprintf("for=%v every=%v", d.length, d.between(2*time.Second, 5*time.Second)))
+		d.addStep(0, "pad-remote-metadata", fmt.Sprintf("for=%v every=%v", d.length, d.between(2*time.Second, 5*time.Second)))
 	}
 }
 
-// padLedger appends obsolete records to __remote_log_metadata, as the other topics of a large
-// cluster leave them. So snapshots become due, and the records before them are deleted.
-func padLedger(r *run, s step) {
+// padRemoteMetadata appends obsolete records to __remote_log_metadata, as the other topics of a
+// large cluster leave them. So snapshots become due, and the records before them are deleted.
+func padRemoteMetadata(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
 	update := records.AppendMetadata(nil, &records.RemoteLogSegmentMetadataUpdateRecord{}, 0) // of no segment

@@ -21,10 +21,10 @@ import (
 	"ottla/internal/tiered/state"
 )
 
-// A Ledger reads and writes __remote_log_metadata. In this topic the brokers of a cluster tell each
-// other which segments they copy and delete. Apache's brokers write the same records. It may be
-// used by many goroutines. Source: Kafka's TopicBasedRemoteLogMetadataManager.
-type Ledger struct {
+// RemoteMetadata reads and writes __remote_log_metadata. In this topic the brokers of a cluster
+// tell each other which segments they copy and delete. Apache's brokers write the same records. It
+// may be used by many goroutines. Source: Kafka's TopicBasedRemoteLogMetadataManager.
+type RemoteMetadata struct {
 	*Catalog
 	broker  int32
 	logger  *slog.Logger
@@ -41,8 +41,8 @@ type Ledger struct {
 	}
 }
 
-// LedgerOptions say how a Ledger reaches its topic.
-type LedgerOptions struct {
+// RemoteMetadataOptions say how a RemoteMetadata reaches its topic.
+type RemoteMetadataOptions struct {
 	Broker int32     // id of this one
 	Client []kgo.Opt // seeds, and how to dial them
 	// Partitions makes sure that the topic is there, and returns how many partitions it has.
@@ -52,17 +52,18 @@ type LedgerOptions struct {
 	Logger *slog.Logger
 }
 
-// A LedgerError says that __remote_log_metadata is unavailable. Clients see it as REQUEST_TIMED_OUT
-// (error code 7), and retry. It does not wrap Err, whose error code is about another topic.
-type LedgerError struct {
+// A RemoteMetadataError says that __remote_log_metadata is unavailable. Clients see it as
+// REQUEST_TIMED_OUT (error code 7), and retry. It does not wrap Err, whose error code is about
+// another topic.
+type RemoteMetadataError struct {
 	Op  string
 	Err error
 }
 
-func (e *LedgerError) Error() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) }
+func (e *RemoteMetadataError) Error() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) }
 
-// NewLedger returns a Ledger that reads nothing yet. It must be closed.
-func NewLedger(o LedgerOptions) (*Ledger, error) {
+// NewRemoteMetadata returns a RemoteMetadata that reads nothing yet. It must be closed.
+func NewRemoteMetadata(o RemoteMetadataOptions) (*RemoteMetadata, error) {
 	client, err := kgo.NewClient(append(o.Client,
 		kgo.MetadataMinAge(100*time.Millisecond), // until then the client asks a former leader again and again
 		kgo.DisableIdempotentWrite(),             // a record that comes twice changes nothing
@@ -73,19 +74,19 @@ func NewLedger(o LedgerOptions) (*Ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Ledger{Catalog: NewCatalog(), broker: o.Broker, logger: o.Logger, client: client, topic: o.Partitions, moved: o.Moved}
-	l.mu.cursors, l.mu.risen = map[int32]*cursor{}, make(chan struct{})
+	m := &RemoteMetadata{Catalog: NewCatalog(), broker: o.Broker, logger: o.Logger, client: client, topic: o.Partitions, moved: o.Moved}
+	m.mu.cursors, m.mu.risen = map[int32]*cursor{}, make(chan struct{})
 	ctx, stop := context.WithCancel(context.Background())
-	l.stop = stop
-	l.running.Go(func() { l.read(ctx) })
-	return l, nil
+	m.stop = stop
+	m.running.Go(func() { m.read(ctx) })
+	return m, nil
 }
 
 // Close ends the reading. Whoever waits gets an error.
-func (l *Ledger) Close() {
-	l.stop()
-	l.client.Close()
-	l.running.Wait()
+func (m *RemoteMetadata) Close() {
+	m.stop()
+	m.client.Close()
+	m.running.Wait()
 }
 
 // metadataPartition returns the partition of __remote_log_metadata that has the records about p.
@@ -101,15 +102,15 @@ func metadataPartition(p topicpartition.ByID, count int32) int32 {
 }
 
 // partitionFor returns the partition of the topic that has the records about p.
-func (l *Ledger) partitionFor(ctx context.Context, p topicpartition.ByID) (int32, error) {
-	if l.count.Load() == 0 {
-		count, err := l.topic(ctx)
+func (m *RemoteMetadata) partitionFor(ctx context.Context, p topicpartition.ByID) (int32, error) {
+	if m.count.Load() == 0 {
+		count, err := m.topic(ctx)
 		if err != nil {
-			return 0, &LedgerError{"find " + records.RemoteTopic, err}
+			return 0, &RemoteMetadataError{"find " + records.RemoteTopic, err}
 		}
-		l.count.Store(count)
+		m.count.Store(count)
 	}
-	return metadataPartition(p, l.count.Load()), nil
+	return metadataPartition(p, m.count.Load()), nil
 }
 
 // patience bounds how long it is waited for the Catalog. Whoever waits tries again later.
@@ -117,28 +118,28 @@ const patience = time.Minute
 
 // Await returns when the Catalog has all that was recorded about a partition before the call. The
 // first call for a partition begins to read about it, and about others.
-func (l *Ledger) Await(ctx context.Context, p topicpartition.ByID) error {
-	n, err := l.partitionFor(ctx, p)
+func (m *RemoteMetadata) Await(ctx context.Context, p topicpartition.ByID) error {
+	n, err := m.partitionFor(ctx, p)
 	if err != nil {
 		return err
 	}
-	return l.awaitAll(ctx, n)
+	return m.awaitAll(ctx, n)
 }
 
 // awaitAll is Await for all partitions that a partition of the topic has records about.
-func (l *Ledger) awaitAll(ctx context.Context, n int32) error {
+func (m *RemoteMetadata) awaitAll(ctx context.Context, n int32) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err := l.follow(ctx, n)
+	err := m.follow(ctx, n)
 	var ends map[int32]int64
 	if err == nil {
-		ends, err = l.listOffsets(ctx, latestOffset, n)
+		ends, err = m.listOffsets(ctx, latestOffset, n)
 	}
 	if err == nil {
-		err = l.await(ctx, n, ends[n])
+		err = m.await(ctx, n, ends[n])
 	}
 	if err != nil {
-		return &LedgerError{fmt.Sprintf("read remote log metadata from %s-%d", records.RemoteTopic, n), err}
+		return &RemoteMetadataError{fmt.Sprintf("read remote log metadata from %s-%d", records.RemoteTopic, n), err}
 	}
 	return nil
 }
@@ -148,7 +149,7 @@ const latestOffset, earliestOffset = -1, -2
 
 // listOffsets returns an end of some partitions of the topic. It asks only their leaders, so that
 // no other has to be available. With an error the map has the partitions that did not fail.
-func (l *Ledger) listOffsets(ctx context.Context, timestamp int64, partitions ...int32) (map[int32]int64, error) {
+func (m *RemoteMetadata) listOffsets(ctx context.Context, timestamp int64, partitions ...int32) (map[int32]int64, error) {
 	req, topic := kmsg.NewPtrListOffsetsRequest(), kmsg.ListOffsetsRequestTopic{Topic: records.RemoteTopic}
 	for _, n := range partitions {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
@@ -156,7 +157,7 @@ func (l *Ledger) listOffsets(ctx context.Context, timestamp int64, partitions ..
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, l.client)
+	resp, err := req.RequestWith(ctx, m.client)
 	offsets := map[int32]int64{}
 	if resp != nil && len(resp.Topics) == 1 {
 		for _, p := range resp.Topics[0].Partitions {
@@ -173,30 +174,30 @@ func (l *Ledger) listOffsets(ctx context.Context, timestamp int64, partitions ..
 
 // follow begins to read partitions of the topic, unless they are being read. It also tells the
 // cursors that wait for a snapshot where the topic ends.
-func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
+func (m *RemoteMetadata) follow(ctx context.Context, partitions ...int32) error {
 	waiting := map[int32]*load{} // from before the listing; nil for a partition that is not read
-	l.mu.Lock()
+	m.mu.Lock()
 	for _, n := range partitions {
-		if c := l.mu.cursors[n]; c == nil {
+		if c := m.mu.cursors[n]; c == nil {
 			waiting[n] = nil
 		} else if c.isWaiting() {
 			waiting[n] = c.load
 		}
 	}
-	l.mu.Unlock()
+	m.mu.Unlock()
 	if partitions = slices.Sorted(maps.Keys(waiting)); len(partitions) == 0 {
 		return nil
 	}
-	starts, startErr := l.listOffsets(ctx, earliestOffset, partitions...)
-	ends, endErr := l.listOffsets(ctx, latestOffset, partitions...)
-	l.update(func(moved func(topicpartition.ByID)) {
+	starts, startErr := m.listOffsets(ctx, earliestOffset, partitions...)
+	ends, endErr := m.listOffsets(ctx, latestOffset, partitions...)
+	m.update(func(moved func(topicpartition.ByID)) {
 		for n, start := range starts {
 			end, found := ends[n]
-			switch c := l.mu.cursors[n]; {
+			switch c := m.mu.cursors[n]; {
 			case !found:
 			case c == nil:
-				l.mu.cursors[n] = newCursor(l.Catalog, n, start, end)
-				l.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
+				m.mu.cursors[n] = newCursor(m.Catalog, n, start, end)
+				m.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{records.RemoteTopic: {n: kgo.NewOffset().At(start)}})
 			case c.load != nil && c.load == waiting[n]:
 				c.limit(end, moved)
 			}
@@ -207,47 +208,47 @@ func (l *Ledger) follow(ctx context.Context, partitions ...int32) error {
 
 // update runs change under the lock. Then it wakes the waiters for a cursor, and reports the
 // partitions for which change has called moved.
-func (l *Ledger) update(change func(moved func(topicpartition.ByID))) {
+func (m *RemoteMetadata) update(change func(moved func(topicpartition.ByID))) {
 	moved := map[topicpartition.ByID]bool{}
-	l.mu.Lock()
+	m.mu.Lock()
 	change(func(p topicpartition.ByID) { moved[p] = true })
-	close(l.mu.risen)
-	l.mu.risen = make(chan struct{})
-	l.mu.Unlock()
+	close(m.mu.risen)
+	m.mu.risen = make(chan struct{})
+	m.mu.Unlock()
 	for p := range moved {
-		l.moved(p)
+		m.moved(p)
 	}
 }
 
 // hasReplayed reports whether the Catalog has all that was recorded about a partition before the
 // reading began. Until then its state is one of the past.
-func (l *Ledger) hasReplayed(p topicpartition.ByID) bool {
-	count := l.count.Load()
+func (m *RemoteMetadata) hasReplayed(p topicpartition.ByID) bool {
+	count := m.count.Load()
 	if count == 0 {
 		return false
 	}
 	n := metadataPartition(p, count)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c := l.mu.cursors[n]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.mu.cursors[n]
 	return c != nil && c.replayed
 }
 
 // position returns the offset up to which the Catalog has a partition of the topic, and a channel
 // that is closed when that may have changed.
-func (l *Ledger) position(n int32) (next int64, risen <-chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if c := l.mu.cursors[n]; c != nil && !c.isWaiting() {
+func (m *RemoteMetadata) position(n int32) (next int64, risen <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.mu.cursors[n]; c != nil && !c.isWaiting() {
 		next = c.next
 	}
-	return next, l.mu.risen
+	return next, m.mu.risen
 }
 
 // await returns when the Catalog has a partition of the topic up to an offset.
-func (l *Ledger) await(ctx context.Context, n int32, offset int64) error {
+func (m *RemoteMetadata) await(ctx context.Context, n int32, offset int64) error {
 	for {
-		next, risen := l.position(n)
+		next, risen := m.position(n)
 		if next >= offset {
 			return nil
 		}
@@ -259,12 +260,12 @@ func (l *Ledger) await(ctx context.Context, n int32, offset int64) error {
 	}
 }
 
-func (l *Ledger) read(ctx context.Context) {
+func (m *RemoteMetadata) read(ctx context.Context) {
 	for ctx.Err() == nil {
-		fetches := l.client.PollFetches(ctx)
+		fetches := m.client.PollFetches(ctx)
 		fetches.EachError(func(_ string, n int32, err error) {
 			if ctx.Err() == nil {
-				l.logger.Warn("remote log metadata cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
+				m.logger.Warn("remote log metadata cannot be read, trying again", "topic", records.RemoteTopic, "partition", n, "error", err.Error())
 			}
 		})
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -275,11 +276,11 @@ func (l *Ledger) read(ctx context.Context) {
 			for i, in := range p.Records {
 				var err error
 				if entries[i], err = decodeEntry(in); err != nil { // of a newer release
-					l.logger.Warn("a record of remote log metadata cannot be decoded", "topic", in.Topic, "partition", in.Partition, "offset", in.Offset, "error", err.Error())
+					m.logger.Warn("a record of remote log metadata cannot be decoded", "topic", in.Topic, "partition", in.Partition, "offset", in.Offset, "error", err.Error())
 				}
 			}
-			l.update(func(moved func(topicpartition.ByID)) {
-				l.mu.cursors[p.Partition].read(entries, p.LogStartOffset, moved)
+			m.update(func(moved func(topicpartition.ByID)) {
+				m.mu.cursors[p.Partition].read(entries, p.LogStartOffset, moved)
 			})
 		})
 	}
@@ -287,25 +288,25 @@ func (l *Ledger) read(ctx context.Context) {
 
 // write stamps a record with the time, appends it, and returns when the Catalog has applied it. It
 // may have had no effect there. After an error it may be written all the same, also later.
-func (l *Ledger) write(ctx context.Context, r state.Record) error {
-	n, err := l.partitionFor(ctx, r.Segment.Key())
+func (m *RemoteMetadata) write(ctx context.Context, r state.Record) error {
+	n, err := m.partitionFor(ctx, r.Segment.Key())
 	if err != nil {
 		return err
 	}
 	r.Time = time.Now().UnixMilli()
-	return l.append(ctx, n, encodeRecord(&r, l.broker))
+	return m.append(ctx, n, encodeRecord(&r, m.broker))
 }
 
 // append appends at least one record to a partition of the topic, and returns when it has read them
 // back. After an error any of them may be written all the same, also later.
-func (l *Ledger) append(ctx context.Context, n int32, batch ...*kgo.Record) (err error) {
+func (m *RemoteMetadata) append(ctx context.Context, n int32, batch ...*kgo.Record) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	read, _ := l.position(n)
+	read, _ := m.position(n)
 	produced := make(chan error, len(batch))
 	for _, out := range batch {
 		out.Topic, out.Partition = records.RemoteTopic, n
-		l.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
+		m.client.Produce(ctx, out, func(_ *kgo.Record, err error) { produced <- err })
 	}
 	for i := 0; i < len(batch) && err == nil; i++ {
 		select {
@@ -318,10 +319,10 @@ func (l *Ledger) append(ctx context.Context, n int32, batch ...*kgo.Record) (err
 		err = fmt.Errorf("it has lost its records from offset %d on, and is being read again", batch[0].Offset)
 	}
 	if err == nil {
-		err = l.await(ctx, n, batch[len(batch)-1].Offset+1)
+		err = m.await(ctx, n, batch[len(batch)-1].Offset+1)
 	}
 	if err != nil {
-		return &LedgerError{fmt.Sprintf("write to %s-%d", records.RemoteTopic, n), err}
+		return &RemoteMetadataError{fmt.Sprintf("write to %s-%d", records.RemoteTopic, n), err}
 	}
 	return nil
 }
