@@ -318,7 +318,7 @@ type TableStatus struct {
 	// long ago the table last had all records, or else how long this writer has had it; 0 if it has
 	// all.
 	LagRecords, LagMs int64
-	// Problem is why the last turn failed, such as an absent store, in a clause; empty if it did
+	// Problem is why the last cycle failed, such as an absent store, in a clause; empty if it did
 	// not. Users see it, so it has no credentials.
 	Problem string
 

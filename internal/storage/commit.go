@@ -168,15 +168,15 @@ func (c *committer) depth(lane *commitLane) int {
 
 // commit makes the due logs of a lane durable, and returns their group.
 func (c *committer) commit(lane *commitLane) *group {
-	var turn iosched.Turn
+	var permit iosched.Permit
 	most := int64(math.MaxInt64)
 	if !lane.class.IsCommit() {
-		// The bulk lane may wait long for its turn at the disk, so it waits before it takes
+		// The bulk lane may wait long for a permit, so it waits before it takes
 		// anything. If it held the assembling lock, the prompt lane would queue behind background
 		// work. If it had entered a log's gate, so would a truncation or a seal of that log. The
 		// logs may also grow meanwhile, and the commit then takes those bytes too.
 		most = c.d.disk.Piece()
-		turn = c.d.disk.Begin(lane.class, lane.dueBytes(most))
+		permit = c.d.disk.Begin(lane.class, lane.dueBytes(most))
 	}
 	c.assembling <- struct{}{}
 	g := lane.take(most)
@@ -185,14 +185,14 @@ func (c *committer) commit(lane *commitLane) *group {
 		// All due logs have bypassed the journal. The lane may have others, for which no worker
 		// could begin while this one was collecting. Adding no log starts that worker.
 		<-c.assembling
-		turn.Cancel()
+		permit.Cancel()
 		lane.add()
 		return g
 	}
 	begun, bytes := time.Now(), g.batch.Bytes()
 	if lane.class.IsCommit() {
-		// The prompt lane never waits for its turn, so it can take it here, with the exact size.
-		turn = c.d.disk.Begin(lane.class, bytes)
+		// The prompt lane never waits for its permit, so it can take it here, with the exact size.
+		permit = c.d.disk.Begin(lane.class, bytes)
 	}
 	// The assembling lock is held until the commit has its place in the journal. A log's next entry
 	// begins where this one ends, and must neither be assembled before that end is noted, nor get
@@ -201,7 +201,7 @@ func (c *committer) commit(lane *commitLane) *group {
 	<-c.assembling
 	lane.add(rest...)
 	if err != nil {
-		turn.Cancel()
+		permit.Cancel()
 		c.refuse(g, err)
 		return g
 	}
@@ -212,7 +212,7 @@ func (c *committer) commit(lane *commitLane) *group {
 		c.d.flusher.synced(l, nil)
 	}
 	err = commit.Finish()
-	turn.End(bytes)
+	permit.End(bytes)
 	if err == nil {
 		c.d.metrics.committed(begun, bytes)
 		c.d.flusher.awaited.add(time.Since(begun))
@@ -340,9 +340,9 @@ func (c *committer) keepGrowing(ctx context.Context) {
 	for awaitWake(ctx, c.grow) {
 		j := c.journal.Load()
 		n := min(j.WantedGrowth(), max(c.d.disk.Piece(), leastGrowth))
-		turn := c.d.disk.Begin(iosched.Checkpoint, n)
+		permit := c.d.disk.Begin(iosched.Checkpoint, n)
 		n, err := j.Grow(n)
-		if turn.End(n); !errors.Is(err, journal.ErrFull) { // the commits go on in the blocks that it has
+		if permit.End(n); !errors.Is(err, journal.ErrFull) { // the commits go on in the blocks that it has
 			c.noteError(err)
 		}
 	}

@@ -20,9 +20,9 @@ func newDiskCollector(path string, disk *iosched.Scheduler) diskCollector {
 	return diskCollector{
 		disk:       disk,
 		bytes:      desc("ottla_disk_io_bytes_total", "Bytes that a class of work has read from or written to the disk of a log directory.", "class"),
-		operations: desc("ottla_disk_io_operations_total", "Turns that a class of work has had at that disk.", "class"),
-		queued:     desc("ottla_disk_io_queued_seconds_total", "Time that a class of work has waited for its turns. Commits never wait.", "class"),
-		congested:  desc("ottla_disk_congested_seconds_total", "Time in which producers or consumers have waited for a turn at that disk. A rate near 1 says that the disk limits them."),
+		operations: desc("ottla_disk_io_operations_total", "Operations that a class of work has done at that disk.", "class"),
+		queued:     desc("ottla_disk_io_queued_seconds_total", "Time that a class of work has waited for that disk. Commits never wait.", "class"),
+		congested:  desc("ottla_disk_congested_seconds_total", "Time in which producers or consumers have waited for that disk. A rate near 1 says that the disk limits them."),
 		window:     desc("ottla_disk_io_window_bytes", "Bytes of background work that may be in flight at that disk."),
 	}
 }

@@ -185,12 +185,13 @@ func TestBackPressure(t *testing.T) {
 		}
 		classes := d.Disk().Stats().Classes
 		if written := classes[iosched.Append].Bytes + classes[iosched.Checkpoint].Bytes; written < bulk.Size() || largest.Load() > 1<<20 {
-			t.Errorf("%d of %d bytes were written in turns, up to %d at once", written, bulk.Size(), largest.Load())
+			t.Errorf("%d of %d bytes were written with permits, up to %d at once", written, bulk.Size(), largest.Load())
 		}
 	})
 }
 
-// A reader of old records loads them in turns, and keeps only so much of them in the page cache.
+// A reader of old records loads them with permits, and keeps only so much of them in the page
+// cache.
 func TestColdRead(t *testing.T) {
 	const batches, kept = 40, 1 << 20
 	fsys := newMem(t)
@@ -248,8 +249,8 @@ func largeKeyedLog(t *testing.T, fsys *vfs.Mem, d *Dir) *keyedLog {
 	return l
 }
 
-// Compaction reads and writes each byte once, in turns.
-func TestCompactionTakesTurns(t *testing.T) {
+// Compaction reads and writes each byte once, with permits.
+func TestCompactionTakesPermits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := newMem(t)
 		d := loaded(t, DirOptions{FS: fsys, Path: "/data"})
@@ -257,7 +258,7 @@ func TestCompactionTakesTurns(t *testing.T) {
 		l := largeKeyedLog(t, fsys, d)
 		l.compact(t)
 		if n := d.Disk().Stats().Classes[iosched.Compaction].Bytes; n < 22<<20 || n > 25<<20 {
-			t.Errorf("%d bytes were moved in turns", n)
+			t.Errorf("%d bytes were moved with permits", n)
 		}
 		if !slices.Equal(contents(t, l.Log), l.all) {
 			t.Error("the records have changed")
@@ -308,7 +309,7 @@ func TestFreshBatchIsNotReadBack(t *testing.T) {
 }
 
 // Of two exports that begin together, one can be uploaded while the other is read.
-func TestExportsTakeTurns(t *testing.T) {
+func TestExportsTakePermits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, topics := newJournalScript(t), []string{"a", "b"}
 		defer kill(t, s.dirs...)

@@ -79,9 +79,9 @@
 //  2. The append lock, partitionDir.appending, to append, roll or truncate. Its holder may wait
 //     until other logs are flushed and their files can be closed.
 //  3. The flush lock, Log.flushing, to sync, seal or remove segments.
-//  4. A turn at the disk's scheduler, see package iosched.
+//  4. A permit of the disk's scheduler, see package iosched.
 //  5. The closed commitGate of a log, which waits for its commits of the journal. They take none of
-//     the locks above, except a turn before they enter.
+//     the locks above, except a permit before they enter.
 //  6. Log.identifying, IntegrityKeeper.saving, Dir.checkpointing or the journal's locks, each for
 //     its own files.
 //

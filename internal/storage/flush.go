@@ -71,8 +71,8 @@ func (l *Log) Flush(upTo int64) error {
 	return l.flush(upTo, l.flushClass)
 }
 
-// flush is Flush for who holds the flush slot, which it gives back. It takes its turns at the disk
-// in a class.
+// flush is Flush for who holds the flush slot, which it gives back. It takes its permits for the
+// disk in a class.
 func (l *Log) flush(upTo int64, class iosched.Class) error {
 	defer l.unlockFlush()
 	if err := l.dir.usable(); err != nil {
@@ -82,11 +82,11 @@ func (l *Log) flush(upTo int64, class iosched.Class) error {
 	if l.dir.unsynced.Load()&unsyncedIdentity == 0 && isSynced() {
 		return nil
 	}
-	turn, bytes, err := l.unwritten.awaitSyncTurn(class)
+	permit, bytes, err := l.unwritten.awaitSyncPermit(class)
 	if err != nil {
 		return l.flushFailed(err)
 	}
-	defer turn.End(bytes)
+	defer permit.End(bytes)
 	if err := l.dir.usable(); err != nil { // the directory may have failed during the wait
 		return err
 	}

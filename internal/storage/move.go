@@ -211,9 +211,9 @@ func (m *Move) copyFile(ctx context.Context, rate int64, name string) (err error
 			return err
 		}
 		piece := buf[:min(size-at, int64(len(buf)), m.from.disk.Piece(), m.to.disk.Piece())]
-		turn := m.from.disk.Begin(iosched.Move, int64(len(piece)))
+		permit := m.from.disk.Begin(iosched.Move, int64(len(piece)))
 		in.Prefetch(piece, at)
-		turn.End(int64(len(piece)))
+		permit.End(int64(len(piece)))
 		n, err := from.ReadAt(piece, at)
 		if n == 0 && err != nil {
 			return fmt.Errorf("move %s: read %s: %w", m.l.tp, name, err)
@@ -230,7 +230,7 @@ func (m *Move) copyFile(ctx context.Context, rate int64, name string) (err error
 	return nil
 }
 
-// writePiece writes bytes of a copy to its disk, in a turn of the scheduler.
+// writePiece writes bytes of a copy to its disk, with a permit of the scheduler.
 func (m *Move) writePiece(out vfs.File, b []byte, at int64) error {
 	if _, err := out.WriteAt(b, at); err != nil {
 		return err

@@ -135,7 +135,7 @@ func (f *flusher) freePlace() {
 	f.mu.awaited.groups--
 }
 
-// writeOutTogether writes out the active segments of logs, in one turn at their disk. An error
+// writeOutTogether writes out the active segments of logs, with one permit for their disk. An error
 // fails the directory, so that no sync follows.
 func writeOutTogether(logs []*Log) {
 	disk := logs[0].segments.disk
@@ -143,7 +143,7 @@ func writeOutTogether(logs []*Log) {
 	for _, l := range logs {
 		bytes += l.unwritten.activeBytes()
 	}
-	turn := disk.Begin(iosched.Append, min(bytes, piece))
+	permit := disk.Begin(iosched.Append, min(bytes, piece))
 	writes, written := make([]segment.Write, len(logs)), int64(0)
 	for i, l := range logs {
 		if a := l.segments.active(); a != nil && l.dir.usable() == nil {
@@ -154,5 +154,5 @@ func writeOutTogether(logs []*Log) {
 	for i, l := range logs {
 		l.unwritten.noteError(writes[i].Wait())
 	}
-	turn.End(written)
+	permit.End(written)
 }

@@ -100,7 +100,7 @@ func TestHangingFilesInGroups(t *testing.T) {
 			return nil
 		})
 		appendLarge(t, logs)
-		time.Sleep(3 * time.Second) // the scheduler counts a turn for a second
+		time.Sleep(3 * time.Second) // the scheduler counts a permit for a second
 		for i, l := range logs {
 			if isDurable := l.DurableOffset() == 2; isDurable == hanging[l.Path()] {
 				t.Errorf("log %d is durable up to %d", i, l.DurableOffset())

@@ -14,8 +14,8 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// Large appends go to the disk in turns of its scheduler, before a sync or the kernel would write
-// them all at once. A producer that is faster than that has to wait.
+// Large appends go to the disk with permits of its scheduler, before a sync or the kernel would
+// write them all at once. A producer that is faster than that has to wait.
 
 const (
 	// leastWriteback is how many unwritten bytes a log may keep, or a piece if that is more.
@@ -129,12 +129,12 @@ func (w *logWriteback) lags() bool {
 	return a != nil && a.Unwritten() > max(2*w.step(), writebackBacklog/(writebackWorkers+w.queue.queued.Load()))
 }
 
-// awaitSyncTurn returns the turn for a sync of the log, and how many bytes that will write. The
+// awaitSyncPermit returns the permit for a sync of the log, and how many bytes that will write. The
 // flush lock is held.
 //
 // A sync writes all unwritten bytes of a file at once, also the latest. So they are written out in
-// pieces first, until one is left when the turn has come.
-func (w *logWriteback) awaitSyncTurn(class iosched.Class) (turn iosched.Turn, bytes int64, err error) {
+// pieces first, until one is left when the permit is granted.
+func (w *logWriteback) awaitSyncPermit(class iosched.Class) (permit iosched.Permit, bytes int64, err error) {
 	if class == iosched.Append && w.segments.sumUnsealed((*segment.Active).Unsynced) < bypassBytes {
 		class = iosched.Sync
 	}
@@ -143,16 +143,16 @@ func (w *logWriteback) awaitSyncTurn(class iosched.Class) (turn iosched.Turn, by
 		piece := w.segments.disk.Piece()
 		mustSync := class.IsCommit() || written > 2*writebackBacklog // some appenders do not wait
 		if bytes = w.segments.sumUnsealed((*segment.Active).Unwritten); bytes <= piece || mustSync {
-			turn = w.segments.disk.Begin(class, bytes)
+			permit = w.segments.disk.Begin(class, bytes)
 			if bytes = w.segments.sumUnsealed((*segment.Active).Unwritten); bytes <= 2*piece || mustSync {
-				return turn, bytes, nil
+				return permit, bytes, nil
 			}
-			turn.Cancel()
+			permit.Cancel()
 		}
 		for _, s := range w.segments.unsealed() {
 			if a := s.Active(); a.Unwritten() > 0 {
 				if err := a.WriteOut(class); err != nil {
-					return iosched.Turn{}, 0, err
+					return iosched.Permit{}, 0, err
 				}
 				break
 			}

@@ -34,7 +34,7 @@ var retentionMutants = []mutant{
 	},
 	{
 		name: "an append table hides that compaction has passed it", file: "internal/table/state/needed.go",
-		old:    "from < to && t.compacted.IsZero()",
+		old:    "from < to && c.compacted.IsZero()",
 		new:    "from < to && false",
 		script: "table-pauses.txt",
 	},

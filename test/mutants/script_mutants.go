@@ -535,16 +535,16 @@ var scriptMutants = []mutant{
 		script: "lone-replica-is-corrupt.txt",
 	},
 	{
-		name: "a table's offsets go back after a lost response", file: "internal/table/writer/turn.go",
-		old: "return t.addSnapshot(ctx, c)",
-		new: "before := t.stored().Current\n\tif err = t.addSnapshot(ctx, c); errors.Is(err, catalog.ErrUnknownOutcome) && t.load(ctx) == nil {\n" +
-			"\t\terr = t.addSnapshot(ctx, format.Change{Progress: before})\n\t}\n\treturn err",
+		name: "a table's offsets go back after a lost response", file: "internal/table/writer/cycle.go",
+		old: "return c.addSnapshot(ctx, commit)",
+		new: "before := c.stored().Current\n\tif err = c.addSnapshot(ctx, commit); errors.Is(err, catalog.ErrUnknownOutcome) && c.load(ctx) == nil {\n" +
+			"\t\terr = c.addSnapshot(ctx, format.Change{Progress: before})\n\t}\n\treturn err",
 		script: "table-lost-responses.txt",
 	},
 	{
-		name: "a table passes deleted records without a pause", file: "internal/table/state/turn.go",
-		old:    "!t.accepts(protocol.TableGap) {",
-		new:    "!t.accepts(protocol.TableGap) && false {",
+		name: "a table passes deleted records without a pause", file: "internal/table/state/cycle.go",
+		old:    "!c.accepts(protocol.TableGap) {",
+		new:    "!c.accepts(protocol.TableGap) && false {",
 		script: "table-trimmed-while-paused.txt",
 	},
 	{

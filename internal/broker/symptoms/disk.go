@@ -27,7 +27,7 @@ type disk struct {
 	dir           *storage.Dir
 	probes        *sync.WaitGroup
 	logger        *slog.Logger
-	turns         iosched.Stats // at the last check
+	scheduler     iosched.Stats // at the last check
 	writes, reads direction
 }
 
@@ -35,7 +35,7 @@ type disk struct {
 type direction struct {
 	operation string // for the log
 	progress  func() vfs.Progress
-	probe     func() error // takes no turn at the disk's scheduler
+	probe     func() error // takes no permit of the disk's scheduler
 	probing   atomic.Bool
 	last      vfs.Progress // at the last check
 	stuck     int          // checks in a row without progress
@@ -58,7 +58,7 @@ func (d *disk) stuck() int { return max(d.writes.stuck, d.reads.stuck) }
 
 // check is called at regular intervals. It does not wait for the disk.
 func (d *disk) check() {
-	d.checkTurns()
+	d.checkScheduler()
 	d.checkDirection(&d.writes)
 	d.checkDirection(&d.reads)
 }
@@ -80,11 +80,12 @@ func (d *disk) checkDirection(r *direction) {
 	d.probe(r)
 }
 
-// checkTurns probes the disk if its scheduler stands still. Writes then wait in its queues, where
-// the file system does not see them: the turns may be held by reads, or by another log directory.
-func (d *disk) checkTurns() {
-	was := d.turns
-	if d.turns = d.dir.Disk().Stats(); d.turns.IsStuckSince(was) && d.dir.Err() == nil {
+// checkScheduler probes the disk if its scheduler stands still. Writes then wait in its queues,
+// where the file system does not see them: the permits may be held by reads, or by another log
+// directory.
+func (d *disk) checkScheduler() {
+	was := d.scheduler
+	if d.scheduler = d.dir.Disk().Stats(); d.scheduler.IsStuckSince(was) && d.dir.Err() == nil {
 		d.probe(&d.writes)
 	}
 }

@@ -52,10 +52,10 @@ type Machine struct {
 	counted     []Op  // background work in flight that is not overdue, the oldest first
 
 	queues [Classes][]Op
-	// served is the cost that each class has had. A class that was idle catches up to turn, that of
-	// the class that began last: it saves up no credit.
-	served [Classes]int64
-	turn   int64
+	// served is the cost that each class has had. A class that was idle catches up to virtualTime,
+	// that of the class that began last: it saves up no credit.
+	served      [Classes]int64
+	virtualTime int64
 
 	stats          Stats
 	waitingClients int           // queued operations that delay clients
@@ -97,7 +97,7 @@ func (m *Machine) Submit(class Class, bytes int64, now time.Duration) (op Op, be
 		return op, true
 	}
 	if len(m.queues[class]) == 0 {
-		m.served[class] = max(m.served[class], m.turn)
+		m.served[class] = max(m.served[class], m.virtualTime)
 	}
 	if _, queued := m.nextClass(); !queued && m.fits(&op, now) {
 		m.begin(&op, now)
@@ -211,7 +211,7 @@ func (m *Machine) begin(op *Op, now time.Duration) {
 	}
 	m.background += op.cost()
 	m.counted = append(m.counted, *op)
-	m.turn = m.served[op.Class]
+	m.virtualTime = m.served[op.Class]
 	m.served[op.Class] += op.cost()
 	m.stats.Classes[op.Class].Queued += now - op.submitted
 }

@@ -9,7 +9,7 @@ import (
 // A Scheduler runs the [Machine] of one disk. It may be used by many goroutines, and needs no
 // Close. A nil Scheduler lets all work begin at once.
 //
-// The holder of a [Turn] must not wait for another, nor for a lock whose holder may.
+// The holder of a [Permit] must not wait for another, nor for a lock whose holder may.
 type Scheduler struct {
 	origin time.Time
 	piece  atomic.Int64 // as of the last operation, so that appends take no lock for it
@@ -29,44 +29,44 @@ func New() *Scheduler {
 	return s
 }
 
-// A Turn is the right to use the disk for one operation. It must be ended once.
-type Turn struct {
+// A Permit is the right to use the disk for one operation. It must be ended once.
+type Permit struct {
 	s  *Scheduler
 	op Op
 }
 
 // Begin waits until an operation of so many bytes may begin. A commit never waits. Background work
 // is to have at most [Scheduler.Piece] bytes, if it can be cut.
-func (s *Scheduler) Begin(class Class, bytes int64) Turn {
+func (s *Scheduler) Begin(class Class, bytes int64) Permit {
 	if s == nil {
-		return Turn{}
+		return Permit{}
 	}
-	var turn chan Op
+	var granted chan Op
 	s.mu.Lock()
 	now := time.Since(s.origin)
 	op, begun := s.mu.machine.Submit(class, bytes, now)
 	if !begun {
-		turn = make(chan Op, 1)
-		s.mu.waiting[op.ID] = turn
+		granted = make(chan Op, 1)
+		s.mu.waiting[op.ID] = granted
 	}
 	s.dispatchLocked(now)
 	s.mu.Unlock()
 	if !begun {
-		op = <-turn
+		op = <-granted
 	}
-	return Turn{s, op}
+	return Permit{s, op}
 }
 
 // End ends the operation, which has read or written so many bytes.
-func (t Turn) End(bytes int64) {
-	t.end(func(m *Machine, now time.Duration) { m.Finish(t.op, bytes, now) })
+func (p Permit) End(bytes int64) {
+	p.end(func(m *Machine, now time.Duration) { m.Finish(p.op, bytes, now) })
 }
 
 // Cancel ends an operation that has not used the disk after all.
-func (t Turn) Cancel() { t.end(func(m *Machine, _ time.Duration) { m.Cancel(t.op) }) }
+func (p Permit) Cancel() { p.end(func(m *Machine, _ time.Duration) { m.Cancel(p.op) }) }
 
-func (t Turn) end(tell func(m *Machine, now time.Duration)) {
-	s := t.s
+func (p Permit) end(tell func(m *Machine, now time.Duration)) {
+	s := p.s
 	if s == nil {
 		return
 	}

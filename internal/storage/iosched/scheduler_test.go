@@ -14,9 +14,9 @@ func TestSchedulerWaits(t *testing.T) {
 		first := s.Begin(Scrub, mostWindow)
 		var begun atomic.Bool
 		go func() {
-			turn := s.Begin(Read, s.Piece())
+			permit := s.Begin(Read, s.Piece())
 			begun.Store(true)
-			turn.End(7)
+			permit.End(7)
 		}()
 		synctest.Wait()
 		s.Begin(Commit, 100).End(100)

@@ -10,8 +10,8 @@ import (
 
 // The kernel's read-ahead is off for the segments of a scheduled disk. It is as large as the
 // machine's setting, and commits would queue behind it. A read that misses the page cache loads its
-// bytes in turns of the scheduler instead, and the [Cache] drops them again later. So readers of
-// old records do not evict the tails of the logs.
+// bytes with permits of the scheduler instead, and the [Cache] drops them again later. So readers
+// of old records do not evict the tails of the logs.
 
 const (
 	// A miss loads at least leastLoad bytes. If it continues the last one, it also loads twice what
@@ -112,15 +112,15 @@ func (l *loader) start() {
 	}
 }
 
-// readFromDisk reads a piece in a turn. Its pages are unverified before any reader can find them in
-// the page cache.
+// readFromDisk reads a piece with a permit. Its pages are unverified before any reader can find
+// them in the page cache.
 func (l *loader) readFromDisk(c *piece) {
 	s, n, systemPage := l.pin.s, c.to-c.from, int64(os.Getpagesize())
-	turn := s.Disk.Begin(l.class, n)
+	permit := s.Disk.Begin(l.class, n)
 	s.unverified.add(c.from/systemPage*systemPage, min(s.Size(), (c.to+systemPage-1)/systemPage*systemPage), l.check)
 	c.buf = pieceBuffers.Get().(*[loadPiece]byte)
 	c.n = l.pin.log.Prefetch(c.buf[:n], c.from)
-	turn.End(n)
+	permit.End(n)
 	s.cache.loaded.add(loadedRange{l.pin, c.from, n})
 }
 

@@ -100,7 +100,7 @@ func (a *Active) isRecent(from, to int64) bool {
 }
 
 // ReadRecords is the file's ReadAt for bytes that were just written or verified, so it takes no
-// turn at the disk. It need not read the file, so it is not for verification.
+// permit for the disk. It need not read the file, so it is not for verification.
 func (p *Pin) ReadRecords(dst []byte, pos int64) (int, error) {
 	return p.ReadRecordsAt(time.Now(), dst, pos)
 }

@@ -10,7 +10,7 @@ func (a *Active) Unwritten() int64 { return max(0, a.Size()-a.writtenOut.Load())
 // Unsynced returns how many appended bytes no sync of the segment has covered.
 func (a *Active) Unsynced() int64 { return max(0, a.Size()-a.synced.Load()) }
 
-// WriteOut waits for a turn at the disk, and writes the next piece of the unwritten bytes to it.
+// WriteOut waits for a permit for the disk, and writes the next piece of the unwritten bytes to it.
 // So a later sync is short. Many goroutines may call it, also beside appends and a sync. A
 // *SyncError means that bytes may be lost.
 func (a *Active) WriteOut(class iosched.Class) error {
@@ -20,11 +20,11 @@ func (a *Active) WriteOut(class iosched.Class) error {
 	}
 	defer p.Release()
 	piece := a.Disk.Piece()
-	turn := a.Disk.Begin(class, min(piece, a.Unwritten()))
-	// Only now, or a sync would write the piece out of turn. It ends at a multiple of its size: the
-	// kernel's folios are aligned in the same way, and it writes them whole.
+	permit := a.Disk.Begin(class, min(piece, a.Unwritten()))
+	// Only now, or a sync would write the piece without a permit. It ends at a multiple of its
+	// size: the kernel's folios are aligned in the same way, and it writes them whole.
 	from, to := a.claim(func(from int64) int64 { return from/piece*piece + piece })
-	defer turn.End(to - from)
+	defer permit.End(to - from)
 	if from == to {
 		return nil
 	}
@@ -43,7 +43,7 @@ type Write struct {
 }
 
 // StartWriteOut is like [Active.WriteOut] for up to so many bytes, but does not wait for them. The
-// caller has a turn at the disk, and must call [Write.Wait].
+// caller has a permit for the disk, and must call [Write.Wait].
 func (a *Active) StartWriteOut(most int64) Write {
 	p := a.open.Load()
 	if p == nil || !p.acquire() { // only a synced segment is closed, and to open it may need a wait
@@ -101,8 +101,9 @@ func (a *Active) write(p *Pin, b []byte, pos int64) error {
 	return nil
 }
 
-// WriteAs has each append write out all whole pieces, in turns of a class of background work. It is
-// for a segment that is filled as fast as it goes, and is to be called before the first append.
+// WriteAs has each append write out all whole pieces, with permits of a class of background work.
+// It is for a segment that is filled as fast as it goes, and is to be called before the first
+// append.
 func (a *Active) WriteAs(class iosched.Class) { a.writesAs = &class }
 
 // keepUp writes out what [Active.WriteAs] asks for.

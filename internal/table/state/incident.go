@@ -22,7 +22,7 @@ func Incidentf(cause protocol.TableCause, format string, args ...any) *Incident 
 
 func (i *Incident) Error() string { return i.Message }
 
-// Pause returns the pause for an incident. seen is the table as the turn left it, and now is the
+// Pause returns the pause for an incident. seen is the table as the cycle left it, and now is the
 // table as loaded after the incident. If they differ, ok is false: another writer may have read
 // the records that this one found deleted.
 func (i *Incident) Pause(seen, now Stored) (_ table.Pause, ok bool) {
@@ -51,7 +51,7 @@ func Owner(clusterID string, t *table.Definition) string {
 	return clusterID + "/" + t.TopicID + "/" + t.ID
 }
 
-// evidence changes with each commit of a turn and with each rollback, but not with a compaction.
+// evidence changes with each commit of a cycle and with each rollback, but not with a compaction.
 // So a remedy holds for all partitions, and for one commit.
 func (s Stored) evidence() string {
 	current, _ := parseProgress(s.Current)

@@ -41,13 +41,13 @@ func (p Positions) Needed(t *table.Definition, partition int32) int64 {
 
 // Lacks reports that the topic lacks records at some of the offsets from one up to another. An
 // append table thereby misses rows, unless the records were written before it began.
-func (t *Turn) Lacks(p int32, from, to int64) {
-	from = max(from, t.next.Backfill[p])
-	if !t.keyed() && from < to && t.compacted.IsZero() {
-		t.compacted = protocol.TableCompacted{Partition: p, From: from, To: to}
+func (c *Cycle) Lacks(p int32, from, to int64) {
+	from = max(from, c.next.Backfill[p])
+	if !c.keyed() && from < to && c.compacted.IsZero() {
+		c.compacted = protocol.TableCompacted{Partition: p, From: from, To: to}
 	}
 }
 
-// Missed returns the first records that an append table has missed in this turn. The writer records
-// them before it commits.
-func (t *Turn) Missed() protocol.TableCompacted { return t.compacted }
+// Missed returns the first records that an append table has missed in this cycle. The writer
+// records them before it commits.
+func (c *Cycle) Missed() protocol.TableCompacted { return c.compacted }

@@ -17,7 +17,7 @@ type progress struct {
 	Version int `json:"version"`
 	// Commit numbers the commits that changed the progress. A rollback does not reset it.
 	Commit int64 `json:"commit"`
-	// BeganMs is when the first turn began, since 1970.
+	// BeganMs is when the first cycle began, since 1970.
 	BeganMs int64 `json:"beganMs"`
 	// CompleteMs is the last time whose records the table has all, since 1970. It is set only for
 	// a current-state table whose unread records may have been in tiered storage.

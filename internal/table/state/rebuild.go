@@ -21,19 +21,19 @@ func isOf(text string, t *table.Definition) bool {
 }
 
 // restoreStage depends on nothing that may be wrong with the old rows.
-func (t *Turn) restoreStage(s Stored) {
-	if s.Continues(t.table.Definition) {
-		t.next, _ = parseProgress(s.Staged)
-		t.next.Commit++
+func (c *Cycle) restoreStage(s Stored) {
+	if s.Continues(c.table.Definition) {
+		c.next, _ = parseProgress(s.Staged)
+		c.next.Commit++
 		return
 	}
 	committed, _ := parseProgress(s.Committed)
-	t.next, _ = parseProgress("")
-	t.next.Commit, t.next.Rebuild, t.next.BeganMs = max(committed.Commit, 0)+1, t.table.Rebuild.ID, t.began.UnixMilli()
-	t.next.Offsets = slices.Clone(t.table.Rebuild.Offsets)
-	t.next.Epochs = slices.Repeat([]int32{noEpoch}, len(t.next.Offsets))
-	t.first, t.changed = len(t.next.Offsets) == 0, true
+	c.next, _ = parseProgress("")
+	c.next.Commit, c.next.Rebuild, c.next.BeganMs = max(committed.Commit, 0)+1, c.table.Rebuild.ID, c.began.UnixMilli()
+	c.next.Offsets = slices.Clone(c.table.Rebuild.Offsets)
+	c.next.Epochs = slices.Repeat([]int32{noEpoch}, len(c.next.Offsets))
+	c.first, c.changed = len(c.next.Offsets) == 0, true
 }
 
-// Publish reports that the turn ends a rebuild, so it commits even without new records.
-func (t *Turn) Publish() { t.changed = true }
+// Publish reports that the cycle ends a rebuild, so it commits even without new records.
+func (c *Cycle) Publish() { c.changed = true }

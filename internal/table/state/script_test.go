@@ -17,8 +17,8 @@ import (
 // TestScripts runs testdata/*.txt. Its commands are:
 //
 //	table MODE        a new table, whose topic has a delete.retention.ms of an hour
-//	turn BOUNDS...    START-END or "down" for each partition; each line of the input is a report
-//	late              like turn, but the commit gets no response, and arrives only with "arrive"
+//	cycle BOUNDS...    START-END or "down" for each partition; each line of the input is a report
+//	late              like cycle, but the commit gets no response, and arrives only with "arrive"
 //	accept            resume the last pause with its remedy
 //	rollback N        to the Nth commit; 0 is a snapshot whose progress has expired
 //	wait DURATION
@@ -42,10 +42,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		def := &table.Definition{Spec: protocol.TableSpec{Name: "t", Mode: protocol.TableMode(d.CmdArgs[0].Key)}, Placement: protocol.TablePlacement{Namespace: "ottla"}}
 		*s = script{table: table.Assignment{Definition: def, DeleteRetention: time.Hour}, now: time.UnixMilli(0), commits: []string{""}}
 		s.stored = Stored{Exists: true, Owner: Owner("cluster", def)}
-	case "turn":
-		return s.turn(d)()
+	case "cycle":
+		return s.cycle(d)()
 	case "late":
-		s.late = s.turn(d)
+		s.late = s.cycle(d)
 	case "arrive":
 		return s.late()
 	case "accept":
@@ -76,8 +76,8 @@ func number(text string) int64 {
 	return n
 }
 
-// turn reads, and returns the function that commits and pauses.
-func (s *script) turn(d *datadriven.TestData) func() string {
+// cycle reads, and returns the function that commits and pauses.
+func (s *script) cycle(d *datadriven.TestData) func() string {
 	var bounds []table.Bounds
 	for _, arg := range d.CmdArgs {
 		b := table.Bounds{Err: errors.New("no leader")}
@@ -87,40 +87,40 @@ func (s *script) turn(d *datadriven.TestData) func() string {
 		bounds = append(bounds, b)
 	}
 	base := s.stored
-	turn, err := Begin("cluster", s.table, base, bounds, s.now)
+	cycle, err := Begin("cluster", s.table, base, bounds, s.now)
 	for line := range strings.Lines(d.Input) {
 		if err == nil {
-			err = s.report(turn, strings.Fields(line))
+			err = s.report(cycle, strings.Fields(line))
 		}
 	}
-	return func() string { return s.end(base, turn, err) }
+	return func() string { return s.end(base, cycle, err) }
 }
 
 // report takes KIND PARTITION OFFSET.
-func (s *script) report(turn *Turn, words []string) error {
+func (s *script) report(cycle *Cycle, words []string) error {
 	const epoch = 7
 	switch p, offset := int32(number(words[1])), number(words[2]); words[0] {
 	case "gap":
-		return turn.Gap(p, &table.GapError{Start: offset})
+		return cycle.Gap(p, &table.GapError{Start: offset})
 	case "diverged":
-		return turn.Diverged(p, offset)
+		return cycle.Diverged(p, offset)
 	case "purged":
-		return turn.Fetched(p, offset, s.now)
+		return cycle.Fetched(p, offset, s.now)
 	case "bad":
-		return turn.BadRecord(p, offset, epoch, errors.New("no key"))
+		return cycle.BadRecord(p, offset, epoch, errors.New("no key"))
 	case "read":
-		defer turn.Advance(p, offset, epoch)
-		return turn.Fetched(p, 0, s.now)
+		defer cycle.Advance(p, offset, epoch)
+		return cycle.Fetched(p, 0, s.now)
 	}
 	panic(words)
 }
 
-func (s *script) end(base Stored, turn *Turn, err error) (out string) {
-	if turn != nil && turn.Commits() {
+func (s *script) end(base Stored, cycle *Cycle, err error) (out string) {
+	if cycle != nil && cycle.Commits() {
 		if s.stored != base {
 			return "conflict\n"
 		}
-		text := turn.Progress(nil)
+		text := cycle.Progress(nil)
 		s.stored.Current, s.stored.Committed, s.stored.HasSnapshot = text, text, true
 		base, s.commits, out = s.stored, append(s.commits, text), text+"\n"
 	}

@@ -18,15 +18,15 @@ func TestGapInTieredTopic(t *testing.T) {
 	}{{0, 5, 10, false}, {50, 20, 20, false}, {109, 25, 30, false}, {110, 30, 30, true}} {
 		a.Tiered = step.minute < 100 // Switching it off brings no tombstone back.
 		now := time.Unix(60*step.minute, 0)
-		turn, err := Begin("cluster", a, stored, []table.Bounds{{End: step.end}}, now)
+		cycle, err := Begin("cluster", a, stored, []table.Bounds{{End: step.end}}, now)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := turn.Compacted(0, now); (err != nil) != step.pauses {
+		if err := cycle.Compacted(0, now); (err != nil) != step.pauses {
 			t.Fatalf("%+v: got the error %v", step, err)
 		}
-		turn.Advance(0, step.readTo, 0)
-		stored.Current = turn.Progress(nil)
+		cycle.Advance(0, step.readTo, 0)
+		stored.Current = cycle.Progress(nil)
 		stored.Committed = stored.Current
 	}
 }

@@ -25,7 +25,7 @@ const (
 // its fields.
 type budget struct {
 	// long is for work whose duration depends on the size of the table. It leaves half of the slots
-	// to append tables, whose turns are short.
+	// to append tables, whose cycles are short.
 	long      semaphore
 	slots     semaphore
 	cores     semaphore // see pacer

@@ -16,8 +16,8 @@ import (
 const (
 	// recentPeriod is the least time that the recent rows cover. They cover at most twice as much.
 	recentPeriod = 30 * time.Minute
-	// listedPerTurn is how many files a turn lists on average: one page of S3.
-	listedPerTurn = 1000
+	// listedPerCycle is how many files a cycle lists on average: one page of S3.
+	listedPerCycle = 1000
 )
 
 // rowCounts are those of some data files.
@@ -59,7 +59,7 @@ type census struct {
 	periodBegan time.Time
 
 	storedBytes int64
-	unlisted    int // files of the last listing, less listedPerTurn for each turn since
+	unlisted    int // files of the last listing, less listedPerCycle for each cycle since
 
 	rewriteBegan time.Time // zero unless a rewrite is running
 	rewrite      time.Duration
@@ -121,24 +121,24 @@ func bytesOf(files []datafile.File) (n int64) {
 
 // timeRewrite begins to time a rewrite. done takes the files that it has replaced. It notes whether
 // rewriting keeps the table from its interval: it has taken longer than the interval allows, or
-// most of a turn that has left records unread.
-func (t *turn) timeRewrite() (done func(replaced []datafile.File)) {
-	c, began := &t.status.census, time.Now()
-	if t.keyed() {
-		c.update(func() { c.rewriteBegan = began })
+// most of a cycle that has left records unread.
+func (c *cycle) timeRewrite() (done func(replaced []datafile.File)) {
+	census, began := &c.status.census, time.Now()
+	if c.keyed() {
+		census.update(func() { census.rewriteBegan = began })
 	}
 	return func(replaced []datafile.File) {
 		took := time.Since(began)
-		limits := len(replaced) > 0 && (took > allowance(t.table) || t.behind && took > began.Sub(t.boundsAt))
-		c.update(func() {
-			if c.rewriteBegan, c.rewrite, c.rewriteBytes = (time.Time{}), 0, 0; limits {
-				c.rewrite, c.rewriteBytes = took, bytesOf(replaced)
+		limits := len(replaced) > 0 && (took > allowance(c.table) || c.behind && took > began.Sub(c.boundsAt))
+		census.update(func() {
+			if census.rewriteBegan, census.rewrite, census.rewriteBytes = (time.Time{}), 0, 0; limits {
+				census.rewrite, census.rewriteBytes = took, bytesOf(replaced)
 			}
 		})
 	}
 }
 
-// allowance is the part of a table's interval that is left for a turn; see [job.period].
+// allowance is the part of a table's interval that is left for a cycle; see [job.period].
 func allowance(a table.Assignment) time.Duration { return a.Spec.Interval() / 3 }
 
 // survey brings the census up to date with the target, as far as that is due. Its errors leave the
@@ -150,7 +150,7 @@ func (t *target) survey(ctx context.Context) {
 	c := &t.status.census
 	var counted, listed bool
 	c.update(func() {
-		c.unlisted -= listedPerTurn
+		c.unlisted -= listedPerCycle
 		counted, listed = c.snapshot == t.metadata.CurrentSnapshotID, c.unlisted > 0
 	})
 	err := t.pacer.compute(ctx, func() (err error) {

@@ -15,7 +15,7 @@ import (
 // sampleTimeout bounds the reading of a sample, which can need tiered storage.
 const sampleTimeout = 2500 * time.Millisecond
 
-// newDecoder returns the decoder for one turn of a table with a schema.
+// newDecoder returns the decoder for one cycle of a table with a schema.
 func newDecoder(ctx context.Context, t *target, schema typed.Type) *rows.Decoder {
 	spec := t.table.Spec
 	d := rows.NewDecoder(t.registry(), spec.Topic, spec.Subject)
@@ -29,7 +29,7 @@ func newDecoder(ctx context.Context, t *target, schema typed.Type) *rows.Decoder
 		d.Values = rows.Connect
 	}
 	if d.Values == rows.JSON && !hasTypedColumns(schema) {
-		s, _ := t.sampled(ctx) // The turn meets an error again, if it matters.
+		s, _ := t.sampled(ctx) // The cycle meets an error again, if it matters.
 		for i := range s.Records {
 			d.Study(&s.Records[i])
 		}

@@ -1,9 +1,9 @@
 // Package writer writes the Apache Iceberg tables of one broker. It is the Engine of package table.
 //
 // Each table has a runner, which holds little more than offsets. When the topic has new records,
-// the runner takes a slot of the budget for one turn: it loads the table, has a reader pass records
-// to a sink, commits the sink's files, and frees all buffers. Package table/state decides what is
-// committed. Read turn.go first; docs/explain/tables.md has the reasons.
+// the runner takes a slot of the budget for one cycle: it loads the table, has a reader pass
+// records to a sink, commits the sink's files, and frees all buffers. Package table/state decides
+// what is committed. Read cycle.go first; docs/explain/tables.md has the reasons.
 package writer
 
 import (
@@ -50,7 +50,7 @@ func (e *engine) Assign(all []table.Assignment) {
 		case old == nil:
 			tables[a.ID] = &assigned{Assignment: a, status: newStatus()}
 		case old.Version == a.Version && old.Partitions == a.Partitions && old.Tiered == a.Tiered && old.DeleteRetention == a.DeleteRetention:
-			tables[a.ID] = old // Only the pointer may differ, and each turn loads that.
+			tables[a.ID] = old // Only the pointer may differ, and each cycle loads that.
 		default:
 			tables[a.ID] = &assigned{Assignment: a, status: old.status}
 		}

@@ -20,7 +20,7 @@ var errFull = errors.New("the sink is full")
 // A feeder passes the committed records of fetched batches to a sink. Whenever it returns, the
 // machine's position is behind exactly the records that the sink has taken.
 type feeder struct {
-	machine  *state.Turn
+	machine  *state.Cycle
 	sink     sink
 	pacer    *pacer
 	maxBytes int // of decompressed records at a time

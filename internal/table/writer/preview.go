@@ -65,7 +65,7 @@ func (p *preview) run(ctx context.Context) error {
 	}))
 }
 
-// write returns what a first turn would commit for the records.
+// write returns what a first cycle would commit for the records.
 func (p *preview) write(ctx context.Context, records []rows.Record, partitions int) (c format.Change, err error) {
 	if p.metadata, err = format.New(p.definition(), time.Now()); err != nil {
 		return c, err
@@ -89,7 +89,7 @@ func (p *preview) write(ctx context.Context, records []rows.Record, partitions i
 // warnOfStop turns an error that would stop the table into a warning, and returns any other.
 func (p *preview) warnOfStop(err error) error {
 	switch {
-	case errors.Is(err, change.ErrCommitFirst): // The first turn ends at a migration.
+	case errors.Is(err, change.ErrCommitFirst): // The first cycle ends at a migration.
 	case errors.Is(err, rows.ErrUnavailable):
 		p.warn("The table would be %v.", err)
 	case errors.Is(err, change.ErrCannotApply) || asIncident(err) != nil:

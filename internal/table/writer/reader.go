@@ -20,17 +20,17 @@ import (
 const (
 	// A partition's fetches grow from minFetchBytes, so a quiet table allocates little.
 	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
-	// A turn reads for maxReading, or for contendedReading while another waits for a slot.
+	// A cycle reads for maxReading, or for contendedReading while another waits for a slot.
 	maxReading, contendedReading = 10 * time.Second, time.Second
 	// maxLeadMs is how far a partition may get ahead of the others in a reading by time.
 	maxLeadMs = 1000
 )
 
-// A reader chooses which partition a turn fetches next, and when the turn has read enough.
+// A reader chooses which partition a cycle fetches next, and when the cycle has read enough.
 type reader struct {
 	*job
 	pacer   *pacer
-	machine *state.Turn
+	machine *state.Cycle
 	feeder  feeder
 	// byTime has the partition that is furthest behind fetched next, since a key of a current-state
 	// table can move to another one. Otherwise the partitions take turns.
@@ -43,12 +43,12 @@ type reader struct {
 
 	queue   []*cursor // the partitions with unread records, in the order of their next fetches
 	skipped error     // why the first unavailable partition was left out
-	parked  bool      // a partition was left at a record that needs a turn of its own
+	parked  bool      // a partition was left at a record that needs a cycle of its own
 }
 
 type cursor struct {
 	partition  int32
-	end        int64 // the turn reads no batch from here on
+	end        int64 // the cycle reads no batch from here on
 	timestamp  int64 // of the last batch that was seen; math.MinInt64 before the first
 	fetchBytes int
 }
@@ -56,7 +56,7 @@ type cursor struct {
 // A partitionError concerns one partition, and may pass with time.
 type partitionError struct{ error }
 
-func newReader(t *target, machine *state.Turn, s sink) *reader {
+func newReader(t *target, machine *state.Cycle, s sink) *reader {
 	return &reader{
 		job: t.job, pacer: t.pacer, machine: machine, began: time.Now(),
 		byTime: t.keyed(), inStep: t.table.Spec.Mode == protocol.TableCanal,
@@ -64,7 +64,7 @@ func newReader(t *target, machine *state.Turn, s sink) *reader {
 	}
 }
 
-// read passes records to the sink, until the queue is empty or the turn has reached a limit.
+// read passes records to the sink, until the queue is empty or the cycle has reached a limit.
 func (r *reader) read(ctx context.Context, bounds []table.Bounds, first int32) error {
 	for i := range bounds {
 		p := (first + int32(i)) % int32(len(bounds))
@@ -107,7 +107,7 @@ func (r *reader) enqueue(ctx context.Context, p int32, b table.Bounds) error {
 	if r.machine.MustCheck(p) {
 		if _, err := r.fetch(ctx, p, 1); err != nil {
 			if unavailable, ok := errors.AsType[partitionError](err); ok {
-				return unavailable.error // The turn cannot commit without it.
+				return unavailable.error // The cycle cannot commit without it.
 			}
 			return err
 		}

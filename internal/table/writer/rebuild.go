@@ -10,10 +10,10 @@ import (
 	"ottla/internal/table/state"
 )
 
-// The turns of a rebuild commit to the table's stage, which readers do not see. One that has read a
-// topic with all rows to its end commits them to the main branch. Then the controllers are told.
+// The cycles of a rebuild commit to the table's stage, which readers do not see. One that has read
+// a topic with all rows to its end commits them to the main branch. Then the controllers are told.
 
-// base returns the version of the table whose rows and schema a turn builds on.
+// base returns the version of the table whose rows and schema a cycle builds on.
 func (t *target) base() *format.Metadata {
 	switch {
 	case t.stage != nil:
@@ -36,7 +36,7 @@ func (t *target) openStage() (err error) {
 	return err
 }
 
-// hasAllRows reports whether the topic had all rows of a rebuild before the turn that continues
+// hasAllRows reports whether the topic had all rows of a rebuild before the cycle that continues
 // changes. Only bounds that were requested after that include them.
 //
 // The end of a snapshot says nothing of a topic's other source tables. The old rows know of these
@@ -50,13 +50,13 @@ func (t *target) hasAllRows(changes []byte) bool {
 	return json.Unmarshal(changes, &s) == nil && s.Snapshot.Ended() && !s.Merged && !old.Merged
 }
 
-// afterStaging ends a turn of a rebuild, whose reading has ended with err.
-func (t *turn) afterStaging(ctx context.Context, err error) error {
-	stored := t.stored()
-	if stored.Rebuilt(t.table.Definition) {
-		return errors.Join(err, endRebuild(ctx, t.job))
+// afterStaging ends a cycle of a rebuild, whose reading has ended with err.
+func (c *cycle) afterStaging(ctx context.Context, err error) error {
+	stored := c.stored()
+	if stored.Rebuilt(c.table.Definition) {
+		return errors.Join(err, endRebuild(ctx, c.job))
 	}
-	t.behind = t.behind || err == nil && t.hasAllRows(state.Changes(stored.Staged))
+	c.behind = c.behind || err == nil && c.hasAllRows(state.Changes(stored.Staged))
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 // rereadBytes is the size of a fetch of records that the table has passed.
 const rereadBytes = 256 << 10
 
-// A rereader reads records before the table's offsets. Unlike for a turn's reader, it is no
+// A rereader reads records before the table's offsets. Unlike for a cycle's reader, it is no
 // incident if they are gone.
 type rereader struct {
 	*target
@@ -73,7 +73,7 @@ func (r *rereader) visitFetched(ctx context.Context, fetched table.Fetched, at *
 	return nil
 }
 
-// visitBatch reports a record that is too large as gone, since a turn may take its repeat.
+// visitBatch reports a record that is too large as gone, since a cycle may take its repeat.
 func (r *rereader) visitBatch(ctx context.Context, batch []byte, at table.Position, to int64, visit func(*rows.Record) error) error {
 	limit := int(r.budget.slotBytes / 4)
 	for at.Offset < to {

@@ -9,7 +9,7 @@ import (
 	"ottla/internal/table/rows"
 )
 
-// A turn takes such a record if its batch is not compressed, so it must not seem to be absent.
+// A cycle takes such a record if its batch is not compressed, so it must not seem to be absent.
 func TestRereadReportsLargeRecord(t *testing.T) {
 	const slotBytes = 4096
 	b := record.NewBuilder(nil, record.BatchOptions{})

@@ -22,9 +22,9 @@ const (
 	minBackoff, maxBackoff, maxRefusedBackoff = time.Second, 30 * time.Second, 10 * time.Minute
 	// firstRowsPeriod replaces the period of a new, empty table, whose user is watching.
 	firstRowsPeriod = 2 * time.Second
-	// A table gets upkeep after upkeepTurns turns, or after upkeepPeriod. The latter is also how
+	// A table gets upkeep after upkeepCycles cycles, or after upkeepPeriod. The latter is also how
 	// soon a change by another engine is noticed while the topic is idle.
-	upkeepTurns  = 8
+	upkeepCycles = 8
 	upkeepPeriod = 10 * time.Minute
 )
 
@@ -40,19 +40,19 @@ type job struct {
 
 func (j *job) keyed() bool { return j.table.Spec.Mode != protocol.TableAppend }
 
-// period is the time between the starts of two turns. The rest of the interval is for the turn.
+// period is the time between the starts of two cycles. The rest of the interval is for the cycle.
 func (j *job) period() time.Duration { return j.table.Spec.Interval() * 2 / 3 }
 
-// A runner decides when a table has its turns.
+// A runner decides when a table has its cycles.
 type runner struct {
 	*job
 	backoff    time.Duration  // 0 unless the last step has failed
-	behind     bool           // the last turn ended at a limit
-	advanced   bool           // the last turn has committed
-	rotation   int32          // the partition that the next turn reads first
-	checked    []table.Bounds // those of the last turn without an error
+	behind     bool           // the last cycle ended at a limit
+	advanced   bool           // the last cycle has committed
+	rotation   int32          // the partition that the next cycle reads first
+	checked    []table.Bounds // those of the last cycle without an error
 	lastUpkeep time.Time      // zero before the first
-	turns      int            // since lastUpkeep
+	cycles     int            // since lastUpkeep
 
 	siblings    func() []*job // of all tables of the broker, this one included
 	lastReclaim time.Time
@@ -91,7 +91,7 @@ func (r *runner) step(ctx context.Context) error {
 		return nil
 	}
 	return r.budget.inSlot(ctx, r.keyed(), func() error {
-		return r.withinSpace(ctx, func() error { return r.takeTurn(ctx, bounds, at) })
+		return r.withinSpace(ctx, func() error { return r.runCycle(ctx, bounds, at) })
 	})
 }
 
@@ -122,19 +122,19 @@ func (r *runner) bounds(ctx context.Context) ([]table.Bounds, error) {
 	return bounds, err
 }
 
-func (r *runner) takeTurn(ctx context.Context, bounds []table.Bounds, at time.Time) error {
-	t := turn{target: newTarget(r.job), boundsAt: at, rotation: r.rotation}
-	defer t.survey(ctx)
-	err := t.run(ctx, bounds)
+func (r *runner) runCycle(ctx context.Context, bounds []table.Bounds, at time.Time) error {
+	c := cycle{target: newTarget(r.job), boundsAt: at, rotation: r.rotation}
+	defer c.survey(ctx)
+	err := c.run(ctx, bounds)
 	if err == nil {
 		r.checked = bounds
 	}
-	r.behind, r.rotation, r.advanced = t.behind, t.rotation, t.committed
-	if r.turns++; !t.sound || time.Since(r.lastUpkeep) < upkeepPeriod && (r.turns < upkeepTurns || r.behind) {
+	r.behind, r.rotation, r.advanced = c.behind, c.rotation, c.committed
+	if r.cycles++; !c.sound || time.Since(r.lastUpkeep) < upkeepPeriod && (r.cycles < upkeepCycles || r.behind) {
 		return err
 	}
-	r.lastUpkeep, r.turns = time.Now(), 0
-	more, upkeepErr := maintain(ctx, t.target, t.key)
+	r.lastUpkeep, r.cycles = time.Now(), 0
+	more, upkeepErr := maintain(ctx, c.target, c.key)
 	if more {
 		r.lastUpkeep = time.Time{}
 	}

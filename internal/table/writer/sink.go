@@ -12,7 +12,7 @@ import (
 	"ottla/internal/table/rows"
 )
 
-// A sink turns the records of one turn into data files, within the memory of a slot.
+// A sink turns the records of one cycle into data files, within the memory of a slot.
 type sink interface {
 	// add takes a record, and keeps no reference to it. After an error, finish either fails or has
 	// exactly the earlier records. A record that is at fault gives change.ErrCannotApply.
@@ -21,11 +21,11 @@ type sink interface {
 	accept(ctx context.Context, r *rows.Record) error
 	// compacted reports that a partition may lack records below an offset.
 	compacted(partition int32, end int64)
-	// drained reports that the turn has read each partition to its end.
+	// drained reports that the cycle has read each partition to its end.
 	drained()
-	// full reports whether the turn should commit.
+	// full reports whether the cycle should commit.
 	full() bool
-	// finish stores the files. changes is for the sink of the next turn.
+	// finish stores the files. changes is for the sink of the next cycle.
 	finish(ctx context.Context) (c format.Change, changes []byte, err error)
 	// abort deletes the files that finish has not returned.
 	abort(ctx context.Context)
@@ -57,8 +57,8 @@ func fileOptions(ctx context.Context, t *target) datafile.Options {
 	return datafile.Options{FileBytes: min(slot/2, 256<<20), MemoryBytes: slot * 3 / 4, Yield: yield}
 }
 
-// maxTurnFiles bounds a commit of records whose timestamps are scattered over many days.
-const maxTurnFiles = 100
+// maxCycleFiles bounds a commit of records whose timestamps are scattered over many days.
+const maxCycleFiles = 100
 
 // An appendSink writes a row for each record.
 type appendSink struct {
@@ -112,7 +112,7 @@ func (s *appendSink) finish(ctx context.Context) (c format.Change, _ []byte, err
 	return c, nil, err
 }
 
-func (s *appendSink) full() bool                { return s.files.Count() >= maxTurnFiles }
+func (s *appendSink) full() bool                { return s.files.Count() >= maxCycleFiles }
 func (s *appendSink) abort(ctx context.Context) { s.files.Abort(ctx) }
 func (s *appendSink) compacted(int32, int64)    {}
 func (s *appendSink) drained()                  {}

@@ -54,10 +54,10 @@ func (r *runner) mustReclaim() bool {
 	return known && space.Short && r.table.Spec.Upkeep && time.Since(r.lastReclaim) >= period
 }
 
-// withinSpace calls turn. Old snapshots go first if space is short: this table's before the turn,
-// and those of all of the broker's tables if the turn runs out of space. If it does again, the
+// withinSpace calls cycle. Old snapshots go first if space is short: this table's before the cycle,
+// and those of all of the broker's tables if the cycle runs out of space. If it does again, the
 // table pauses.
-func (r *runner) withinSpace(ctx context.Context, turn func() error) error {
+func (r *runner) withinSpace(ctx context.Context, cycle func() error) error {
 	if r.mustReclaim() {
 		r.lastReclaim = time.Now()
 		history := min(shortHistory, r.table.Spec.History())
@@ -66,7 +66,7 @@ func (r *runner) withinSpace(ctx context.Context, turn func() error) error {
 		}
 		logUpkeep(ctx, r.job, reclaim(ctx, newTarget(r.job), history))
 	}
-	if err := turn(); !errors.Is(err, errNoSpace) {
+	if err := cycle(); !errors.Is(err, errNoSpace) {
 		return err
 	}
 	for _, j := range r.siblings() {
@@ -74,7 +74,7 @@ func (r *runner) withinSpace(ctx context.Context, turn func() error) error {
 			logUpkeep(ctx, j, reclaim(ctx, newTarget(j), noHistory))
 		}
 	}
-	if err := turn(); !errors.Is(err, errNoSpace) {
+	if err := cycle(); !errors.Is(err, errNoSpace) {
 		return err
 	}
 	space, _ := r.space()

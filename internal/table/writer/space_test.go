@@ -22,7 +22,7 @@ func (c *cluster) storedBytes(prefix string) (n int64) {
 	return n
 }
 
-// Space is never short before it is used up, so old snapshots go only when a turn needs it.
+// Space is never short before it is used up, so old snapshots go only when a cycle needs it.
 func (c *cluster) Space(*table.Definition) (table.Space, bool) {
 	if c.diskBytes.Load() == 0 {
 		return table.Space{}, false

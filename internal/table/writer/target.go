@@ -23,7 +23,7 @@ const (
 	// catalogTimeout bounds one load, creation or commit, with its requests to the store.
 	catalogTimeout = time.Minute
 	// maxSnapshots bounds a history that a user has set. The longest has 1,000 intervals, each with
-	// one and a half turns, and their upkeep.
+	// one and a half cycles, and their upkeep.
 	maxSnapshots = 2000
 )
 
@@ -36,7 +36,7 @@ type target struct {
 	metadata *format.Metadata // nil if the table does not exist
 	dir      datafile.Dir     // paced; set only if the table is the job's own
 	sample   *sample.Sample   // see sampled
-	stage    *format.Metadata // during a rebuild, the view of metadata that a turn builds on
+	stage    *format.Metadata // during a rebuild, the view of metadata that a cycle builds on
 }
 
 func newTarget(j *job) *target { return &target{job: j, pacer: &pacer{budget: j.budget}} }

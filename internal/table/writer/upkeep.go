@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxMerging is the time after which a turn begins no further merge of small files.
+	// maxMerging is the time after which a cycle begins no further merge of small files.
 	maxMerging = 2 * time.Second
 	// sweepPeriod is the mean time between two searches for orphans, and orphanGrace their least
 	// age.
@@ -26,7 +26,7 @@ const (
 )
 
 // maintain applies the retention, merges small files and expires snapshots. It runs at the end of a
-// turn, since its commits would conflict with one. more says that it has run out of time.
+// cycle, since its commits would conflict with one. more says that it has run out of time.
 func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
 	if err := removeOldDays(ctx, t); err != nil || !t.table.Spec.Upkeep {
 		return false, err
@@ -72,7 +72,7 @@ func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, e
 	options := fileOptions(ctx, t)
 	options.Key = key
 	targetBytes := options.FileBytes
-	if t.keyed() { // A merge of files that a full turn has written would only make changes dearer.
+	if t.keyed() { // A merge of files that a full cycle has written would only make changes dearer.
 		targetBytes /= 2
 	}
 	small, err := upkeep.SmallFiles(format.Files(ctx, t.dir, t.metadata), targetBytes, time.Now())
@@ -97,7 +97,7 @@ func expire(ctx context.Context, t *target) error {
 	return nil
 }
 
-// sweepRegularly deletes orphans until ctx ends. It commits nothing, so it runs beside the turns.
+// sweepRegularly deletes orphans until ctx ends. It commits nothing, so it runs beside the cycles.
 func sweepRegularly(ctx context.Context, j *job) {
 	for sleep.For(ctx, sweepPeriod/2+rand.N(sweepPeriod)) == nil {
 		for more := true; more; {

@@ -68,7 +68,7 @@ func TestSchemaEvolution(t *testing.T) {
 }
 
 // With the least memory, these batches need several parts and several commits.
-func TestTurnEndsWithinBatch(t *testing.T) {
+func TestCycleEndsWithinBatch(t *testing.T) {
 	inCluster(t, protocol.TableLastValue, 1, func(c *cluster) {
 		var records, want []string
 		for i := range 50 {
@@ -85,7 +85,7 @@ func TestTurnEndsWithinBatch(t *testing.T) {
 	inCluster(t, protocol.TableAppend, 1, func(c *cluster) {
 		var records []record.Record
 		var want []string
-		for day := range int64(maxTurnFiles + 5) {
+		for day := range int64(maxCycleFiles + 5) {
 			records, want = append(records, record.Record{Timestamp: day*86_400_000 - 1}), append(want, fmt.Sprint(day))
 		}
 		c.log.edit(0, func(p *fakePartition) { p.write(record.BatchOptions{}, records...) })

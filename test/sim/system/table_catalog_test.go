@@ -91,7 +91,7 @@ func (c faultyCatalog) Swap(ctx context.Context, t *table.Definition, old, next 
 	return err
 }
 
-// swapLate commits before, during or after the writer's next turn.
+// swapLate commits before, during or after the writer's next cycle.
 func (c faultyCatalog) swapLate(t *table.Definition, old, next string) {
 	delay := pick(args{time.Now().String()}.rand(), 500*time.Millisecond, time.Second+2*c.machine.cluster.rtt, 2500*time.Millisecond)
 	ctx, cancel := context.WithTimeout(c.process.ctx, delay+requestTimeout)
