@@ -21,7 +21,7 @@ func (b *Broker) describeQueues(ctx context.Context, req *protocol.DescribeQueue
 	}
 	resp := new(protocol.DescribeQueuesResponse)
 	var lettersErr error
-	for _, s := range b.Queues.Standings() {
+	for _, s := range b.Queues.Statuses() {
 		if s.Group == req.Group && b.authorizer.AllowsTopic(auth.Quietly(ctx), auth.Describe, s.Topic) {
 			lettersErr = cmp.Or(lettersErr, s.LettersErr)
 			resp.Partitions = append(resp.Partitions, protocol.DescribeQueuesResponsePartition{

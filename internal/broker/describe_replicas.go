@@ -24,7 +24,7 @@ func (b *Broker) describeReplicas(ctx context.Context, req *protocol.DescribeRep
 	for _, topic := range req.Topics {
 		wanted[topic] = true
 	}
-	for s := range b.Replicas.Standings {
+	for s := range b.Replicas.ReplicationStatuses {
 		tiered, v := b.Remote.Bytes(s.TopicID(), s.ID()), speeds[s.Partition]
 		if len(s.Followers) == 0 && tiered == 0 && v == (report.Speed{}) || len(wanted) > 0 && !wanted[s.Topic()] {
 			continue

@@ -74,7 +74,7 @@ func TestJobBeyondTheMemoryWaits(t *testing.T) {
 		f.equal("reject", c.say(state.Reject, c.fetch(2)), nil)
 		pass(1500 * time.Millisecond)
 		f.equal("letters, start", []any{f.builtIn, f.start}, "[[0:3] 1]")
-		if err := f.Standings()[0].LettersErr; err == nil || !strings.Contains(err.Error(), "ottla.memory.limit") {
+		if err := f.Statuses()[0].LettersErr; err == nil || !strings.Contains(err.Error(), "ottla.memory.limit") {
 			f.Errorf("the cause is %v", err)
 		}
 	})

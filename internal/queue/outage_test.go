@@ -52,7 +52,7 @@ func TestBackoffWithoutMembers(t *testing.T) {
 			f.equal(fmt.Sprint("worker ", i), ranges(c.fetchWith(1, 1, time.Second)), want)
 			c.hangUp()
 			pass(45 * time.Second)
-			f.equal("loaded", len(f.Standings()), 0)
+			f.equal("loaded", len(f.Statuses()), 0)
 		}
 	})
 }
@@ -122,13 +122,13 @@ func TestHeldUpByDelays(t *testing.T) {
 		f.equal("fetched", ranges(c.fetchWith(1, 1, 19*time.Second)), "")
 		reads := f.reads.Load()
 		c.fetchWith(1, 1, 30*time.Second)
-		f.equal("while nothing is due", f.Standings()[0].HoldUp, HoldUp{})
+		f.equal("while nothing is due", f.Statuses()[0].HoldUp, HoldUp{})
 		f.equal("reads of an unchanged log", f.reads.Load(), reads)
 		c.fetchWith(1, 1, 19*time.Second)
-		f.equal("once a job is due", f.Standings()[0].HoldUp, HoldUp{state.ByDelays, 10_002})
+		f.equal("once a job is due", f.Statuses()[0].HoldUp, HoldUp{state.ByDelays, 10_002})
 		c.fetch(1)
 		pass(lookInterval + time.Second)
-		f.equal("after the delays", f.Standings()[0].HoldUp, HoldUp{})
+		f.equal("after the delays", f.Statuses()[0].HoldUp, HoldUp{})
 	})
 }
 
@@ -139,10 +139,10 @@ func TestHeldUpByBackoffs(t *testing.T) {
 		c := f.join(1)
 		got := c.fetch(20)
 		pass(lookInterval + time.Second)
-		f.equal("while the worker is busy", f.Standings()[0].HoldUp, HoldUp{})
+		f.equal("while the worker is busy", f.Statuses()[0].HoldUp, HoldUp{})
 		f.equal("release", c.say(state.Release, got), nil)
 		pass(lookInterval + time.Second)
-		f.equal("after it has failed", f.Standings()[0].HoldUp, HoldUp{state.ByBackoffs, 10})
+		f.equal("after it has failed", f.Statuses()[0].HoldUp, HoldUp{state.ByBackoffs, 10})
 	})
 }
 

@@ -137,8 +137,8 @@ func (s *Set) loaded() []*partition {
 	return slices.Collect(maps.Values(s.mu.partitions))
 }
 
-// A Standing says what is in flight in a share-partition.
-type Standing struct {
+// A PartitionStatus says what is in flight in a share-partition.
+type PartitionStatus struct {
 	share.Key
 	Topic string
 	state.Counts
@@ -150,12 +150,12 @@ type Standing struct {
 	LettersErr error
 }
 
-// Standings returns the share-partitions that are in use here, in no order.
-func (s *Set) Standings() (all []Standing) {
+// Statuses returns the share-partitions that are in use here, in no order.
+func (s *Set) Statuses() (all []PartitionStatus) {
 	for _, p := range s.loaded() {
 		p.mu.Lock()
 		if m := p.mu.state; m != nil {
-			now, st := p.timeLocked(time.Now()), Standing{p.key, p.log.Topic(), m.Counts(), -time.Millisecond, p.mu.holdUp, nil}
+			now, st := p.timeLocked(time.Now()), PartitionStatus{p.key, p.log.Topic(), m.Counts(), -time.Millisecond, p.mu.holdUp, nil}
 			if st.Archiving > 0 {
 				st.LettersErr = p.letters.Err()
 			}

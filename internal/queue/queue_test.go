@@ -47,7 +47,7 @@ func TestThousandMembers(t *testing.T) {
 
 		f.produceN(9990)
 		pass(time.Second)
-		s := f.Standings()[0]
+		s := f.Statuses()[0]
 		f.equal("acquired, oldest, reads", []any{s.Acquired, s.Oldest, f.reads.Load()}, "[10000 2s 2]")
 		close(accept)
 		all.Wait()
@@ -105,7 +105,7 @@ func TestClockIsSet(t *testing.T) {
 			before := time.Now()
 			(*struct{ wall uint64 })(unsafe.Pointer(&before)).wall -= uint64(seconds) << 30 // the seconds of the wall clock
 			c.Fetch(FetchOptions{MaxBytes: 1000, MaxRecords: 1, Check: func(topicpartition.ByID) error { return nil }}, c.wake).Poll(before)
-			left, s := time.Until(time.UnixMilli(f.loaded()[0].expire())), f.Standings()[0]
+			left, s := time.Until(time.UnixMilli(f.loaded()[0].expire())), f.Statuses()[0]
 			if s.Acquired != 1 || left > f.settings.Lock+time.Second || s.Oldest > f.settings.Lock {
 				f.Errorf("the clock is set by %d s: %d acquired, since %v and for another %v", seconds, s.Acquired, s.Oldest, left)
 			}
@@ -329,7 +329,7 @@ func TestManyDelays(t *testing.T) {
 			n += got.Acquired[0].Next - got.Acquired[0].First
 			f.equal("bytes, accept", []any{len(got.Records), c.say(state.Accept, got)}, []any{len(f.batches[0]), nil})
 		}
-		f.equal("delivered, delayed", []any{n, f.Standings()[0].Delayed}, []any{maxDelays + 5, 1})
+		f.equal("delivered, delayed", []any{n, f.Statuses()[0].Delayed}, []any{maxDelays + 5, 1})
 	})
 }
 
@@ -349,7 +349,7 @@ func TestMemoryOfDelays(t *testing.T) {
 		f.equal("session", err, nil)
 		b := &client{se, f, nil, make(chan struct{}, 1)}
 		f.equal("too early", ranges(a.fetchWith(1, 1, time.Second))+ranges(b.fetchWith(1, 1, time.Second)), "")
-		all := f.Standings()
+		all := f.Statuses()
 		if x, y := all[0].Delayed, all[1].Delayed; x+y > 1100 || max(x, y) < 900 || min(x, y) != 100 {
 			f.Errorf("the groups hold back %d and %d records, want about 1000 and 100", x, y)
 		}
@@ -379,7 +379,7 @@ func TestDeadLetters(t *testing.T) {
 		c := f.join("a")
 		f.equal("reject", c.say(state.Reject, c.fetch(6)), nil)
 		c.fetchWith(1, 1, time.Minute)
-		f.equal("archiving", f.Standings()[0].Archiving, 6)
+		f.equal("archiving", f.Statuses()[0].Archiving, 6)
 		c.Close()
 		pass(time.Minute)
 		f.equal("partitions without members", len(f.loaded()), 0)

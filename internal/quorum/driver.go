@@ -217,9 +217,9 @@ func (v *Voter) ready(rd raft.Ready) error {
 			v.leading = v.store.state.term
 		}
 	}
-	// Step replies to hellos with the published standing, on another goroutine. It must cover the
-	// new entries before they are sent. Otherwise a voter could acknowledge them, lose them with
-	// its disk, and hear in its roll call of a log that lacks them.
+	// Step replies to hellos with the published raft position, on another goroutine. It must cover
+	// the new entries before they are sent. Otherwise a voter could acknowledge them, lose them
+	// with its disk, and hear in its roll call of a log that lacks them.
 	v.publishIntroduction()
 	for _, m := range rd.Messages {
 		v.sendRaft(m)

@@ -83,19 +83,19 @@ type introduction struct {
 	offer  *offer // nil: the sender has no log to inherit
 	// who has the sender, and then those of the group, with their addresses.
 	who      []Replica
-	standing standing
+	position raftPosition
 }
 
-// standingField is the tagged fields of an introduction's VotersRecord, up to the value: one field,
+// positionField is the tagged fields of an introduction's VotersRecord, up to the value: one field,
 // with tag 0. Controllers that do not know it skip it.
-const standingField = "\x01\x00" + string(rune(standingSize))
+const positionField = "\x01\x00" + string(rune(positionSize))
 
 func (i introduction) encode() []byte {
 	b := appendBool(appendBool(i.group.append(nil), i.joins), i.copied)
 	if b = appendBool(b, i.offer != nil); i.offer != nil {
 		b = i.offer.append(b)
 	}
-	return i.standing.append(append(appendUntagged(b, i.who), standingField...))
+	return i.position.append(append(appendUntagged(b, i.who), positionField...))
 }
 
 // appendUntagged appends a VotersRecord up to its tagged fields.
@@ -122,8 +122,8 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	if len(i.who) == 0 || len(i.who[0].Endpoints) == 0 {
 		return i, errors.New("the sender does not say where it listens")
 	}
-	if value, ok := bytes.CutPrefix(b, append(appendUntagged(nil, i.who), standingField...)); ok {
-		i.standing = decodeStanding(value)
+	if value, ok := bytes.CutPrefix(b, append(appendUntagged(nil, i.who), positionField...)); ok {
+		i.position = decodeRaftPosition(value)
 	}
 	return i, nil
 }
@@ -140,7 +140,7 @@ func appendBool(b []byte, yes bool) []byte {
 func (v *Voter) introduction() introduction {
 	return introduction{
 		group: *v.members, joins: v.joins(), copied: v.store.copied || v.o.Belongs, offer: v.store.inheritance.own(),
-		who: v.peers.replicas(append([]member{v.self}, v.members.voters...)), standing: v.store.standing(),
+		who: v.peers.replicas(append([]member{v.self}, v.members.voters...)), position: v.store.position(),
 	}
 }
 
@@ -177,8 +177,8 @@ func (v *Voter) readIntroduction(m *message) (i introduction, ok bool) {
 		return i, false
 	}
 	v.peers.note(m.from, &i)
-	v.rollCall.note(m.from, i.standing)
-	v.contacts.update(m.from.nodeID, func(c *contact) { c.last = i.standing.last })
+	v.rollCall.note(m.from, i.position)
+	v.contacts.update(m.from.nodeID, func(c *contact) { c.last = i.position.last })
 	v.store.inheritance.note(m.from.nodeID, i.offer)
 	return i, true
 }

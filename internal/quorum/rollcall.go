@@ -22,12 +22,12 @@ import (
 // the recovery protocol of Viewstamped Replication (Liskov and Cowling, 2012, section 4.3), with a
 // timeout, so that a voter that never returns does not stop the others.
 //
-// While the others have a majority without this voter, its wait costs nothing. Their standings
+// While the others have a majority without this voter, its wait costs nothing. Their raft positions
 // come back over this voter's own connections (see [Voter.Step]), so the roll call does not depend
 // on their reaching its address.
 
-// A standing is how far a voter is in raft. It travels in hellos and welcomes.
-type standing struct {
+// A raftPosition is how far a voter is in raft. It travels in hellos and welcomes.
+type raftPosition struct {
 	term uint64
 	last logEnd
 }
@@ -40,37 +40,37 @@ func (e logEnd) compare(o logEnd) int {
 	return cmp.Or(cmp.Compare(e.term, o.term), cmp.Compare(e.index, o.index))
 }
 
-const standingSize = 24
+const positionSize = 24
 
-func (s standing) append(b []byte) []byte {
+func (s raftPosition) append(b []byte) []byte {
 	for _, n := range []uint64{s.term, s.last.term, s.last.index} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 	return b
 }
 
-// decodeStanding reads what append wrote. b must have standingSize bytes.
-func decodeStanding(b []byte) standing {
-	return standing{binary.BigEndian.Uint64(b), logEnd{binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}}
+// decodeRaftPosition reads what append wrote. b must have positionSize bytes.
+func decodeRaftPosition(b []byte) raftPosition {
+	return raftPosition{binary.BigEndian.Uint64(b), logEnd{binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}}
 }
 
 // A rollCall is what a voter has heard of the others since its start. Only the driver uses it.
 type rollCall struct {
 	began, deadline time.Time
-	heard           map[member]standing // the first standing of each controller
-	best            logEnd              // of the voters' logs; set when raft starts
-	logged          bool                // that the voter waits
+	heard           map[member]raftPosition // the first raft position of each controller
+	best            logEnd                  // of the voters' logs; set when raft starts
+	logged          bool                    // that the voter waits
 }
 
 func newRollCall(timeout time.Duration) *rollCall {
 	now := time.Now()
-	return &rollCall{began: now, deadline: now.Add(timeout), heard: make(map[member]standing)}
+	return &rollCall{began: now, deadline: now.Add(timeout), heard: make(map[member]raftPosition)}
 }
 
 func (c *rollCall) expired() bool { return !time.Now().Before(c.deadline) }
 
-// note records the standing of another controller.
-func (c *rollCall) note(m member, s standing) {
+// note records the raft position of another controller.
+func (c *rollCall) note(m member, s raftPosition) {
 	if _, known := c.heard[m]; !known && len(c.heard) < maxMembers {
 		c.heard[m] = s
 	}
@@ -107,7 +107,7 @@ func (c *rollCall) heardNode(id int32) bool {
 }
 
 // highest returns the highest term and the best log among the voters that have been heard.
-func (c *rollCall) highest(voters []member) (s standing) {
+func (c *rollCall) highest(voters []member) (s raftPosition) {
 	for _, m := range voters {
 		s.term = max(s.term, c.heard[m].term)
 		s.last = slices.MaxFunc([]logEnd{s.last, c.heard[m].last}, logEnd.compare)

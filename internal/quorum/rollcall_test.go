@@ -152,15 +152,15 @@ func TestRolledBackVoterHasNoSecondVote(t *testing.T) {
 	})
 }
 
-// TestStandingIsATaggedField: an introduction is valid with and without the field.
-func TestStandingIsATaggedField(t *testing.T) {
-	sent := introduction{who: []Replica{{NodeID: 1, Endpoints: []Endpoint{{"CONTROLLER", "a", 1}}}}, standing: standing{7, logEnd{6, 300}}}
+// TestRaftPositionIsATaggedField: an introduction is valid with and without the field.
+func TestRaftPositionIsATaggedField(t *testing.T) {
+	sent := introduction{who: []Replica{{NodeID: 1, Endpoints: []Endpoint{{"CONTROLLER", "a", 1}}}}, position: raftPosition{7, logEnd{6, 300}}}
 	b := sent.encode()
-	if got, err := decodeIntroduction(b); err != nil || got.standing != sent.standing {
-		t.Errorf("got %+v, error %v", got.standing, err)
+	if got, err := decodeIntroduction(b); err != nil || got.position != sent.position {
+		t.Errorf("got %+v, error %v", got.position, err)
 	}
-	old := append(b[:len(b)-standingSize-len(standingField)], 0)
-	if got, err := decodeIntroduction(old); err != nil || got.standing != (standing{}) || len(got.who) != 1 {
+	old := append(b[:len(b)-positionSize-len(positionField)], 0)
+	if got, err := decodeIntroduction(old); err != nil || got.position != (raftPosition{}) || len(got.who) != 1 {
 		t.Errorf("without the field: got %+v, error %v", got, err)
 	}
 }

@@ -176,9 +176,9 @@ func (vs *voterStore) appendUnapplied() error {
 	return vs.log.log.Flush(end)
 }
 
-// standing returns how far this voter is, by its disk.
-func (vs *voterStore) standing() standing {
-	return standing{vs.state.term, logEnd{vs.raft.lastTerm(), vs.raft.last}}
+// position returns how far this voter is, by its disk.
+func (vs *voterStore) position() raftPosition {
+	return raftPosition{vs.state.term, logEnd{vs.raft.lastTerm(), vs.raft.last}}
 }
 
 // offsetAt returns where the metadata log ends on a voter that has raft's entries up to index; -1

@@ -101,7 +101,7 @@ type Voter struct {
 		missing []int32 // see Missing
 		status  Status
 		// introduction is for the replies of Step. It is updated before raft's messages leave, so
-		// its standing covers every entry that another voter may have acknowledged.
+		// its raft position covers every entry that another voter may have acknowledged.
 		introduction introduction
 	}
 

@@ -36,7 +36,7 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 			Name: "ottla_follower_evictions_total", Help: "Times that this broker evicted a follower from its ISRs early, by cause: late, slow or disk_full.",
 		}, []string{"follower", "cause"}),
 	}
-	m.collectors = []prometheus.Collector{t.inBytes, t.inRecords, t.inBatches, t.outBytes, m.shrinks, m.expands, m.fetchErrors, m.evictions, standings{s}, followed{s}}
+	m.collectors = []prometheus.Collector{t.inBytes, t.inRecords, t.inBatches, t.outBytes, m.shrinks, m.expands, m.fetchErrors, m.evictions, replicationCollector{s}, followed{s}}
 	if r != nil {
 		r.MustRegister(m.collectors...)
 	}

@@ -242,7 +242,7 @@ func copyingMirror(img *metadata.Image, topic string, partition int32) *metadata
 // worseThan yields the partitions led here that have fewer replicas in sync than an image says.
 func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 	return func(yield func(health.Partition) bool) {
-		for s := range r.Replicas.Standings {
+		for s := range r.Replicas.ReplicationStatuses {
 			topic := img.Topic(s.TopicID())
 			if topic == nil || topic.Partition(s.ID()) == nil || s.InSync() >= len(topic.Partition(s.ID()).ISR) {
 				continue

@@ -66,7 +66,7 @@ func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(partitionSize, prometheus.GaugeValue, float64(size), tp.Topic, strconv.Itoa(int(tp.Partition)))
 	}
 	img, led := m.view.Image(), map[*metadata.Topic]*ledPartitions{}
-	for s := range m.Replicas.Standings {
+	for s := range m.Replicas.ReplicationStatuses {
 		topic := img.Topic(s.TopicID())
 		if topic == nil || topic.Partition(s.ID()) == nil {
 			continue // its deletion is under way
@@ -89,7 +89,7 @@ type ledPartitions struct {
 	replicas, inSync, underMinISR, atMinISR int
 }
 
-func (l *ledPartitions) add(s *replica.Standing) {
+func (l *ledPartitions) add(s *replica.ReplicationStatus) {
 	l.first = l.first || s.ID() == 0
 	l.replicas += s.Replicas()
 	l.inSync += s.InSync()
@@ -116,7 +116,7 @@ func (l *ledPartitions) collect(metrics chan<- prometheus.Metric, topic *metadat
 }
 
 // collectLed collects the metrics of a partition that this broker leads.
-func (m partitionMetrics) collectLed(metrics chan<- prometheus.Metric, s *replica.Standing, topic *metadata.Topic) {
+func (m partitionMetrics) collectLed(metrics chan<- prometheus.Metric, s *replica.ReplicationStatus, topic *metadata.Topic) {
 	partition := strconv.Itoa(int(s.ID()))
 	gauge := func(d *prometheus.Desc, value float64) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, s.Topic(), partition)

@@ -9,7 +9,7 @@ import (
 
 // heldUp returns a record for each share-partition in which delayed records hold up due ones.
 func (r *Reporter) heldUp() (out []health.HeldUpRecord) {
-	for _, s := range r.Queues.Standings() {
+	for _, s := range r.Queues.Statuses() {
 		if s.HoldUp.By != state.NotBlocked {
 			out = append(out, health.HeldUpRecord{Group: s.Group, Topic: s.Topic, Partition: s.Partition, Offset: s.HoldUp.Offset,
 				Waiting: s.Delayed, Retries: s.HoldUp.By == state.ByBackoffs})

@@ -34,8 +34,8 @@ func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
 // one group.
 func (m queueMetrics) Collect(metrics chan<- prometheus.Metric) {
 	type labels struct{ group, topic string }
-	all, sums := m.Queues.Standings(), map[labels]queue.Standing{}
-	slices.SortFunc(all, func(a, b queue.Standing) int {
+	all, sums := m.Queues.Statuses(), map[labels]queue.PartitionStatus{}
+	slices.SortFunc(all, func(a, b queue.PartitionStatus) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 	})
 	room := m.view.Config().Int("ottla.metrics.max.series") / queueSeries

@@ -90,7 +90,7 @@ type delaysSeen map[groupPartition]time.Time
 func (r *Reporter) noteDelays(ctx context.Context, groups []coordinator.GroupStatus, lags []map[string][]lag.Partition, delays delaysSeen) {
 	img, now := r.view.Image(), time.Now()
 	maps.DeleteFunc(delays, func(_ groupPartition, seen time.Time) bool { return now.Sub(seen) > health.BehindAfter })
-	for _, s := range r.Queues.Standings() {
+	for _, s := range r.Queues.Statuses() {
 		if s.Delayed > 0 {
 			delays[groupPartition{s.Group, s.Topic, s.Partition}] = now
 		}

@@ -172,15 +172,15 @@ func (b *board) since() time.Time {
 	return b.stableFrom
 }
 
-// A standing is what a board has counted.
-type standing struct {
+// A tally is what a board has counted.
+type tally struct {
 	epoch   int32
 	gaps    gaps
 	doubles int
 }
 
-func (b *board) standing() standing {
+func (b *board) tally() tally {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return standing{b.epoch, b.gaps, b.doubles}
+	return tally{b.epoch, b.gaps, b.doubles}
 }

@@ -14,7 +14,7 @@ func TestBoard(t *testing.T) {
 		b := newBoard(2, 2)
 		step := func(what string, stable bool, unowned, longest time.Duration) {
 			t.Helper()
-			if got := b.standing().gaps; b.since().IsZero() == stable || got.sum != unowned*time.Second || got.max != longest*time.Second {
+			if got := b.tally().gaps; b.since().IsZero() == stable || got.sum != unowned*time.Second || got.max != longest*time.Second {
 				t.Errorf("%s: stable since %v, unowned %v, longest %v; want stable %v, %d s, %d s", what, b.since(), got.sum, got.max, stable, unowned, longest)
 			}
 			time.Sleep(time.Second)
@@ -44,11 +44,11 @@ func TestBoard(t *testing.T) {
 		b.hold(third, 5, nil, true)
 		b.hold(first, 5, []int32{0, 1}, true)
 		step("all are in the generation, and one has nothing", false, 5, 2)
-		if n := b.standing().doubles; n != 0 {
+		if n := b.tally().doubles; n != 0 {
 			t.Errorf("%d partitions had two owners, want none", n)
 		}
 		b.hold(third, 5, []int32{1}, true)
-		if n := b.standing().doubles; n != 1 {
+		if n := b.tally().doubles; n != 1 {
 			t.Errorf("%d partitions had two owners, want 1", n)
 		}
 	})

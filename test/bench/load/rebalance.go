@@ -113,7 +113,7 @@ type phases struct {
 	out     io.Writer
 	running *run
 
-	before standing
+	before tally
 	counts [4]int64
 }
 
@@ -125,7 +125,7 @@ func (p *phases) counted() [4]int64 {
 // begin begins a phase.
 func (p *phases) begin() error {
 	p.group.board.begin()
-	p.before, p.counts = p.group.board.standing(), p.counted()
+	p.before, p.counts = p.group.board.tally(), p.counted()
 	return p.meter.begin()
 }
 
@@ -135,7 +135,7 @@ func (p *phases) end(ctx context.Context, name string, r result) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	s := p.group.board.standing()
+	s := p.group.board.tally()
 	r["cmd"], r["protocol"], r["members"], r["partitions"] = "rebalance/"+name, p.flags.protocol, p.flags.members, p.flags.partitions
 	r["stable_s"] = end.at.Sub(p.meter.start.at).Seconds()
 	r["rebalances"], r["double_owned"] = s.epoch-p.before.epoch, s.doubles

@@ -2,24 +2,24 @@ package replica
 
 import "ottla/internal/replica/state"
 
-// A Standing says how the replicas of a partition are doing that this broker leads. A leader knows
-// this by itself, also while no controller answers.
-type Standing struct {
+// A ReplicationStatus says how the replicas of a partition are doing that this broker leads. A
+// leader knows this by itself, also while no controller answers.
+type ReplicationStatus struct {
 	*Partition
 	LeaderEpoch int32
 	MinISR      int // min.insync.replicas
-	Followers   []FollowerStanding
+	Followers   []FollowerStatus
 }
 
-// A FollowerStanding says how a follower is doing.
-type FollowerStanding struct {
+// A FollowerStatus says how a follower is doing.
+type FollowerStatus struct {
 	Broker int32
 	InSync bool  // it is in the ISR, and the leader does not want to remove it
 	Lag    int64 // records that it lacks
 }
 
 // InSync returns how many replicas are in sync, the leader included.
-func (s *Standing) InSync() int {
+func (s *ReplicationStatus) InSync() int {
 	n := 1
 	for _, f := range s.Followers {
 		if f.InSync {
@@ -30,29 +30,30 @@ func (s *Standing) InSync() int {
 }
 
 // Replicas returns the number of replicas.
-func (s *Standing) Replicas() int { return 1 + len(s.Followers) }
+func (s *ReplicationStatus) Replicas() int { return 1 + len(s.Followers) }
 
 // Shortage compares the replicas in sync with all of them, and with min.insync.replicas. A
 // partition is atMinISR if acks=all is refused once another replica drops out.
-func (s *Standing) Shortage() (underReplicated, underMinISR, atMinISR bool) {
+func (s *ReplicationStatus) Shortage() (underReplicated, underMinISR, atMinISR bool) {
 	inSync, wanted := s.InSync(), min(s.MinISR, s.Replicas())
 	underReplicated = inSync < s.Replicas()
 	return underReplicated, inSync < wanted, underReplicated && inSync == wanted
 }
 
-// Standings yields the partitions that this broker leads, in no order. What it yields is valid
-// until the next one.
-func (s *Set) Standings(yield func(*Standing) bool) {
-	var standing Standing
+// ReplicationStatuses yields the partitions that this broker leads, in no order. What it yields is
+// valid until the next one.
+func (s *Set) ReplicationStatuses(yield func(*ReplicationStatus) bool) {
+	var status ReplicationStatus
 	for p := range s.Partitions {
-		if p.standing(&standing) && !yield(&standing) {
+		if p.replicationStatus(&status) && !yield(&status) {
 			return
 		}
 	}
 }
 
-// standing fills in how a partition is doing, and returns false if this broker does not lead it.
-func (p *Partition) standing(s *Standing) bool {
+// replicationStatus fills in how a partition is doing, and returns false if this broker does not
+// lead it.
+func (p *Partition) replicationStatus(s *ReplicationStatus) bool {
 	if !p.IsLeader() {
 		return false
 	}
@@ -66,7 +67,7 @@ func (p *Partition) standing(s *Standing) bool {
 	followers := p.mu.state.Followers()
 	for i := range followers {
 		f := &followers[i]
-		s.Followers = append(s.Followers, FollowerStanding{Broker: f.ID, InSync: p.mu.state.InSync(f.ID), Lag: p.mu.state.Lag(f)})
+		s.Followers = append(s.Followers, FollowerStatus{Broker: f.ID, InSync: p.mu.state.InSync(f.ID), Lag: p.mu.state.Lag(f)})
 	}
 	return true
 }

@@ -19,24 +19,25 @@ var (
 		"Partitions that this broker follows, by leader and by whether it fetches them or waits after an error.", []string{"leader", "state"}, nil)
 )
 
-// standings computes the metrics of the partitions led here when Prometheus asks for them.
-type standings struct{ set *Set }
+// replicationCollector computes the metrics of the partitions led here when Prometheus asks for
+// them.
+type replicationCollector struct{ set *Set }
 
 // Describe implements prometheus.Collector.
-func (standings) Describe(descs chan<- *prometheus.Desc) {
+func (replicationCollector) Describe(descs chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{replicasDesc, leadersDesc, underReplicatedDesc, underMinISRDesc, atMinISRDesc, lagDesc} {
 		descs <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (c standings) Collect(metrics chan<- prometheus.Metric) {
+func (c replicationCollector) Collect(metrics chan<- prometheus.Metric) {
 	count := map[*prometheus.Desc]int{replicasDesc: 0, leadersDesc: 0, underReplicatedDesc: 0, underMinISRDesc: 0, atMinISRDesc: 0}
 	for range c.set.Partitions {
 		count[replicasDesc]++
 	}
 	lag := map[int32]int64{}
-	for s := range c.set.Standings {
+	for s := range c.set.ReplicationStatuses {
 		count[leadersDesc]++
 		underReplicated, underMinISR, atMinISR := s.Shortage()
 		if underReplicated {
