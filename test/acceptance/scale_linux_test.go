@@ -28,7 +28,7 @@ var (
 func TestManyPartitions(t *testing.T) {
 	t.Parallel()
 	var log logText
-	dir, settings := t.TempDir(), []string{"log.retention.check.interval.ms=1000"}
+	dir, settings := t.TempDir(), []string{"log.retention.check.interval.ms=1000", "ottla.retention.from.arrival=false"}
 	start := func() *process {
 		p := launch(t, func(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 			cmd := ottlaCommand(ctx, t, args...)

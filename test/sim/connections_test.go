@@ -27,6 +27,10 @@ func TestTimeToCreateATopic(t *testing.T) {
 		w.net.Delay("node1", "node2", roundTrip/2)
 		w.startAll()
 		defer w.stopAll()
+		// The first request opens a connection, and checks the cluster id at its other end.
+		if _, err := w.ask(t.Context(), w.brokers()[0], createTopicOf("first", 1, 1)); err != nil {
+			t.Fatal(err)
+		}
 		for i := range 20 {
 			time.Sleep(time.Duration(i*37) * time.Millisecond) // to meet the fetch at any moment of its wait
 			req := createTopicOf(fmt.Sprint("topic-", i), 1, 1)

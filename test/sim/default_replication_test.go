@@ -120,7 +120,9 @@ func TestDefaultFactorWaitsForBrokers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newUnsetWorld(t, 3, 3)
 		late := w.nodes[5]
-		w.startAllBut(late)
+		w.nodes = w.nodes[:5]
+		w.startAll()
+		w.nodes = append(w.nodes, late)
 		var starting sync.WaitGroup
 		defer starting.Wait()
 		starting.Go(func() {
