@@ -276,7 +276,7 @@ func undeleteFailed(topic string, failed []undeleteOutcome) error {
 	case errors.Is(err, kerr.PolicyViolation):
 		message, hint = "the topic has no tiered storage, so its deletions are permanent", "only topics with remote.storage.enable=true have a grace time"
 	case errors.Is(err, kerr.UnsupportedVersion):
-		hint = "topics with tiered storage have a grace time once all brokers are upgraded; see: ottla broker list"
+		hint = "topics with tiered storage have a grace time once all brokers run ottla; see: ottla broker list"
 	case failed[0].isRetriable():
 		hint = "try again; see: ottla cluster health"
 	}

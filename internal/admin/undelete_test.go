@@ -81,7 +81,7 @@ func TestUndeleteAttempts(t *testing.T) {
 		{"a failed attempt took effect", undeleteScript{possible, {ErrorCode: kerr.RequestTimedOut.Code}, {}}, done, ""},
 		{"the grace time ends", undeleteScript{possible, {PreviousStartOffset: 9, LogStartOffset: 9, OldestOffset: 9}}, nil, "has just ended"},
 		{"no broker leads", undeleteScript{moved}, nil, "try again"},
-		{"the leader lacks the API", nil, nil, "broker 1, runs Apache Kafka or an earlier release"},
+		{"the leader lacks the API", nil, nil, "broker 1, runs Apache Kafka"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
