@@ -177,7 +177,7 @@ func (b *Broker) openConsole(n *node.Node, registry, partitions *prometheus.Regi
 			Version: Version, Revision: BuiltFrom().Revision, NodeID: info.NodeID,
 			Rack: b.config.String("broker.rack"), Roles: b.config.List("process.roles"),
 		},
-		BenchDir: b.benchDir(), Audit: n.Audit(), SchemaBudget: n.SchemaBudget(), TableCatalog: n.ServeTableCatalog,
+		Audit: n.Audit(), SchemaBudget: n.SchemaBudget(), TableCatalog: n.ServeTableCatalog,
 	})
 }
 
@@ -189,16 +189,6 @@ type consoleUsers struct {
 
 func (u consoleUsers) Visitor(user string, member func(group string) bool, host string) console.Visitor {
 	return u.Named(user, member, host)
-}
-
-// benchDir returns the directory of the runs that the console shows. It is absolute, because the
-// console tells people where it is.
-func (b *Broker) benchDir() string {
-	dir := cmp.Or(b.config.String("ottla.bench.dir"), filepath.Join(filepath.Dir(b.config.LogDirs()[0]), "ottla-bench"))
-	if absolute, err := filepath.Abs(dir); err == nil {
-		return absolute
-	}
-	return dir
 }
 
 // startConsole binds the console's addresses, unless it is off. This comes first, because a port in

@@ -62,8 +62,8 @@ type Type string
 
 // The types of resources.
 const (
-	ACL           Type = "acl" // named after the resource that it covers
-	Bench         Type = "bench"
+	ACL           Type = "acl"   // named after the resource that it covers
+	Bench         Type = "bench" // only in stored entries
 	Broker        Type = "broker"
 	ClientMetrics Type = "client-metrics"
 	Console       Type = "console" // only for sign-ins

@@ -38,8 +38,6 @@ var ottlaKeys = []Key{
 		Doc: "Whether all replicas are moved off this broker. The cluster sets it on a broker that it drains to scale down; see ottla.autoscale.min.brokers."},
 	{Name: "ottla.balance.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
 		Doc: "Whether the active controller rebalances partitions automatically, so that each broker carries its share of the load."},
-	{Name: "ottla.bench.dir", Type: String, Default: to(""), State: Honoured,
-		Doc: "Directory of the benchmark runs that `ottla bench --save` writes and the console shows; when empty, ottla-bench next to the first of log.dirs."},
 	{Name: "ottla.cluster.id", Type: String, State: Honoured,
 		Doc: "Cluster id given to an unformatted data directory, 22 characters; random when unset."},
 	{Name: "ottla.console.cluster.name", Type: String, Default: to(""), State: Honoured,

@@ -1,7 +1,7 @@
 // The page of the audit trail. Its filters are in the address. console.js has the table, which a topic's page shows too.
 'use strict';
 
-const auditTypes = ['acl', 'bench', 'broker', 'client-metrics', 'controller', 'feature', 'group', 'mirror', 'policy', 'quota', 'registry', 'subject', 'table', 'token', 'topic', 'transaction', 'user'];
+const auditTypes = ['acl', 'broker', 'client-metrics', 'controller', 'feature', 'group', 'mirror', 'policy', 'quota', 'registry', 'subject', 'table', 'token', 'topic', 'transaction', 'user'];
 const auditFlags = { user: '--user', resource: '--resource', topic: '--topic', resource_type: '--type', since: '--since', until: '--until' };
 
 window.auditView = () => {

@@ -15,7 +15,6 @@ import (
 	"ottla/internal/audit"
 	"ottla/internal/console"
 	"ottla/internal/console/pages"
-	"ottla/test/testenv"
 )
 
 // expectAudited checks that the newest change of the audit trail is vera's, by the console.
@@ -72,37 +71,10 @@ func TestEveryChangeNamesThePerson(t *testing.T) {
 	}
 }
 
-func TestBenchIsAudited(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	s := startSecured(t)
-	s.grant("ALLOW ALL CLUSTER", "ALLOW ALL TOPIC *")
-	url, site := s.vera+"/api/v1/bench", s.broker.ConsoleURL()
-	stop := func() {
-		if status, answer := send(t, http.MethodDelete, url, site, ""); status != http.StatusOK {
-			t.Fatalf("status %d, %s", status, answer)
-		}
-	}
-	stop() // of no run, which changes nothing
-	if status, answer := whenIdle(t, url, site, `{"records": 20000000, "size": 100, "acks": "all", "compression": "lz4"}`); status != http.StatusAccepted {
-		t.Fatalf("status %d, %s", status, answer)
-	}
-	stop()
-	var got []string
-	for _, e := range ask[pages.Audit](t, s.admin+"/api/v1/audit?user=vera").Entries {
-		if e.Type == audit.Bench {
-			got = append(got, fmt.Sprint(e.Action, " ", e.Address, " ", len(e.Changes)))
-		}
-	}
-	if want := []string{"stop 127.0.0.1 0", "start 127.0.0.1 4"}; !slices.Equal(got, want) {
-		t.Errorf("vera's entries are %q, want %q", got, want)
-	}
-}
-
 // TestNoOtherRouteChanges keeps new changes in changeRoutes, whose requests name the person.
 func TestNoOtherRouteChanges(t *testing.T) {
-	// The POST in console.go only reads records. The last two files record their own entries.
-	want := map[string]int{"changes.go": 1, "console.go": 1, "bench.go": 2, "sign_in.go": 1}
+	// The POST in console.go only reads records. sign_in.go records its own entries.
+	want := map[string]int{"changes.go": 1, "console.go": 1, "sign_in.go": 1}
 	files, err := filepath.Glob("*.go")
 	check(t, err)
 	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {

@@ -1,8 +1,8 @@
 // Package console is a node's HTTP side: metrics, health, and pages for people. The root package
 // starts it before the broker, which it then knows as a [Node]. It changes nothing in the node and
-// reads no disk, but for the runs of benches. So it answers while the broker is still starting, and
-// when a disk hangs. What it shows of the cluster, and what it changes there, it asks for as a
-// client does, within the rights of the visitor; see visitor.go and package pages.
+// reads no disk. So it answers while the broker is still starting, and when a disk hangs. What it
+// shows of the cluster, and what it changes there, it asks for as a client does, within the rights
+// of the visitor; see visitor.go and package pages.
 //
 // Paths, at the address ottla.console.listener:
 //
@@ -117,9 +117,6 @@ type Options struct {
 	Login sasl.Mechanism
 	// ReadOnly has the console refuse all changes.
 	ReadOnly bool
-	// BenchDir is the directory that has the runs of `ottla bench`. Nothing else is read from
-	// disks.
-	BenchDir string
 }
 
 func (o Options) closed() bool { return o.Closed != nil && o.Closed() }
@@ -340,7 +337,6 @@ func (s *Server) opened(o Options) http.Handler {
 	if o.TableCatalog != nil {
 		mux.Handle(catalogPath+"/", unlessRebound(o.Hosts, catalog(o.TableCatalog)))
 	}
-	handleBench(mux, &asked{o.Node, s.cluster}, o)
 	handleChanges(mux, &asked{o.Node, s.cluster}, o)
 	for path, h := range files() {
 		mux.Handle("GET "+path, onlyAt(o.Hosts, h))

@@ -189,7 +189,7 @@ func TestSpare(t *testing.T) {
 // broker starts, the JSON says so.
 func TestPage(t *testing.T) {
 	url := start(t, &node{state: "running"})
-	for _, path := range []string{"/", "/topics", "/topics/hello", "/groups", "/groups/a%2Fb", "/brokers", "/settings", "/bench", "/schemas", "/schemas/subject?name=a", "/tables", "/mirrors", "/mirrors/dr"} {
+	for _, path := range []string{"/", "/topics", "/topics/hello", "/groups", "/groups/a%2Fb", "/brokers", "/settings", "/schemas", "/schemas/subject?name=a", "/tables", "/mirrors", "/mirrors/dr"} {
 		status, body, header := get(t, url+path)
 		if status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/html") || !strings.Contains(body, `src="/console.js"`) {
 			t.Errorf("%s: status %d, type %s", path, status, header.Get("Content-Type"))

@@ -23,7 +23,7 @@ func BenchmarkPage(b *testing.B) {
 		rest := func() { <-time.After(20 * time.Second) }
 		rest() // the broker has yet to sync what was made
 		idle := share(rest)
-		for _, page := range [][]string{{"/", "/console.js", "/records.js", "/bench.js", "/console.css", "/api/v1/cluster"},
+		for _, page := range [][]string{{"/", "/console.js", "/records.js", "/console.css", "/api/v1/cluster"},
 			{"/api/v1/cluster", "/api/v1/history", "/api/v1/brokers"}, {"/api/v1/topics", "/api/v1/cluster"}, {"/api/v1/groups", "/api/v1/cluster"}} {
 			b.Run(fmt.Sprintf("%d-partitions%s", 50*topics, page[0]), func(b *testing.B) {
 				every := time.NewTicker(2 * time.Second)

@@ -14,8 +14,6 @@ var (
 	consoleJS []byte
 	//go:embed records.js
 	recordsJS []byte
-	//go:embed bench.js
-	benchJS []byte
 	//go:embed access.js
 	accessJS []byte
 	//go:embed transactions.js
@@ -47,7 +45,6 @@ func files() map[string]http.Handler {
 	out := map[string]http.Handler{
 		"/console.js":      file("text/javascript; charset=utf-8", consoleJS),
 		"/records.js":      file("text/javascript; charset=utf-8", recordsJS),
-		"/bench.js":        file("text/javascript; charset=utf-8", benchJS),
 		"/access.js":       file("text/javascript; charset=utf-8", accessJS),
 		"/transactions.js": file("text/javascript; charset=utf-8", transactionsJS),
 		"/usage.js":        file("text/javascript; charset=utf-8", usageJS),
@@ -61,7 +58,7 @@ func files() map[string]http.Handler {
 		"/changes.css":     file("text/css; charset=utf-8", changesCSS),
 		"/icon.svg":        file("image/svg+xml", iconSVG),
 	}
-	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/policies", "/settings", "/access", "/audit", "/bench"} {
+	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/policies", "/settings", "/access", "/audit"} {
 		out[address] = file("text/html; charset=utf-8", indexHTML)
 	}
 	return out

@@ -102,7 +102,7 @@ func TestDeniedTopic(t *testing.T) {
 	if group := ask[pages.GroupDetail](t, s.vera+"/api/v1/groups/billing"); group.Lag != 1 {
 		t.Errorf("the lag in the visible topic is %d, not 1", group.Lag)
 	}
-	for _, path := range []string{"/debug/log", "/debug/pprof/goroutine", "/api/v1/bench", "/api/v1/groups/payroll",
+	for _, path := range []string{"/debug/log", "/debug/pprof/goroutine", "/api/v1/groups/payroll",
 		"/api/v1/topics/salaries", "/api/v1/topics/salt", "/api/v1/topics/salaries/records?since=0", "/api/v1/topics/salt/records",
 		"/api/v1/topics/salaries/download", "/api/v1/topics/salaries/reassignments"} { // salt does not exist
 		if resp, body := get(t, s.vera+path); resp.StatusCode != http.StatusForbidden {
@@ -131,7 +131,7 @@ func TestViewer(t *testing.T) {
 	if _, body := get(t, s.vera+"/api/v1/topics/orders"); strings.Contains(body, "86400123") || !strings.Contains(body, `"operations":["READ"]`) {
 		t.Errorf("the topic, without DESCRIBE_CONFIGS: %s", body)
 	}
-	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/configs", "/api/v1/access", "/api/v1/bench"} {
+	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/configs", "/api/v1/access"} {
 		if resp, body := get(t, s.vera+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "on the cluster") {
 			t.Errorf("%s: status %d: %.500s", path, resp.StatusCode, body)
 		}
@@ -180,7 +180,6 @@ func TestRightsOfChanges(t *testing.T) {
 	}
 	s.grant("ALLOW WRITE TOPIC *", "ALLOW ALTER CLUSTER")
 	refused(t, s.vera+"/api/v1/topics/__remote_log_metadata/records", `{"value":"x"}`, http.StatusForbidden, "CLUSTER_ACTION")
-	refused(t, s.vera+"/api/v1/bench", `{}`, http.StatusForbidden, "CREATE on topic ottla-bench-")
 	if resp, body := get(t, s.vera+"/debug/log"); resp.StatusCode != http.StatusOK {
 		t.Errorf("the log, for a user who may alter the cluster and describe everything: status %d: %s", resp.StatusCode, body)
 	}

@@ -80,6 +80,7 @@ var withdrawn = []string{
 	"command ottla cluster quorum", "flag ottla cluster quorum ", "json ottla cluster quorum ",
 	"flag ottla table resume --accept-partitions",
 	"json ottla mirror reverse $.keeps_acls",
+	"key broker ottla.bench.dir", "route /api/v1/bench", "route /bench",
 	"go Broker.NodeID", "go Broker.Info()#0.Formatted",
 	"go Broker.Info()#0.MetadataVersion.FetchVersion", "go Broker.Info()#0.MetadataVersion.ListOffsetsVersion",
 }

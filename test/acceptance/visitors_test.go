@@ -92,7 +92,7 @@ func TestRightsOfVisitors(t *testing.T) {
 	for _, request := range []string{
 		"GET /debug/log", "GET /debug/pprof/heap", "GET /api/v1/configs", "GET /api/v1/topics/t/records?offset=0",
 		"POST /api/v1/topics/t/records", "POST /api/v1/topics/t/delete", "POST /api/v1/groups/g/seek", "POST /api/v1/configs",
-		"POST /api/v1/users", "POST /api/v1/acls", "POST /api/v1/quotas", "POST /api/v1/bench", "DELETE /api/v1/bench",
+		"POST /api/v1/users", "POST /api/v1/acls", "POST /api/v1/quotas",
 		"GET /metrics/../api/v1/configs", "GET /apis/../api/v1/configs",
 	} {
 		equal(t, request, status("", request, "{}")+" "+status("alice", request, "{}"), "401 403")

@@ -1,5 +1,4 @@
-// Package loadtest measures a cluster under load, for `ottla bench` and for the console's page of
-// the same name. The caller brings the client.
+// Package loadtest measures a cluster under load, for `ottla bench`. The caller brings the client.
 //
 // [Bench] has the measurements. They send a [Load] and count in a [Meter]; [Save] keeps a result in
 // files. [MeasureUsage] and [Usage.Cost] estimate what the storage of a topic costs.

@@ -54,7 +54,6 @@ type Source struct {
 	memory  memory
 	history history
 	readers health.Readers
-	bench   benches
 	lagging atomic.Pointer[[]laggingGroup] // as of the last look at the groups; nil before
 
 	tailTurns   chan struct{} // has an entry for each tail that is reading
@@ -141,11 +140,8 @@ func dialer(address func() string, dial dialFunc) dialFunc {
 	}
 }
 
-// Close stops a run that is under way, and ends the connections to the cluster.
-func (s *Source) Close() {
-	s.bench.close()
-	s.client.Close()
-}
+// Close ends the connections to the cluster.
+func (s *Source) Close() { s.client.Close() }
 
 // metadataAge is how long the client keeps metadata, so that what a page needs is asked for once.
 // The client may leave out topics from a list that it has kept, so this is short.

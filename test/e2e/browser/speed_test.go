@@ -23,17 +23,6 @@ import (
 	"ottla/internal/admin/loadtest"
 )
 
-// TestBrowserBench begins two runs from the page, and looks at how they are compared.
-func TestBrowserBench(t *testing.T) {
-	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
-	ctx := browse(t, b.ConsoleURL()+"/bench")
-	begin := chromedp.Click(chromedp.CSS("form.order button"))
-	do(t, ctx, waitFor("No run was saved yet."), chromedp.SetValue(chromedp.CSS("input[name=records]"), "100,000"), begin, waitFor("Warming up."), waitFor("bench-1 handled"),
-		chromedp.SetValue(chromedp.CSS("select[name=compression]"), "lz4"), chromedp.SetValue(chromedp.CSS("input[name=records]"), "100000"), begin, waitFor("bench-2 handled"),
-		chromedp.SetValue(chromedp.CSS("input[name=records]"), "300000000"), begin, waitFor("a run may write up to 4 GiB"))
-	look(t, ctx, b.ConsoleURL()+"/bench", "compression.type is lz4 instead of none", "bench")
-}
-
 // withoutScripts returns the HTML of a page as it stands, with its styles and without its scripts.
 const withoutScripts = `{ const page = document.documentElement.cloneNode(true); page.querySelectorAll('script').forEach(s => s.remove());
 	'<!DOCTYPE html><base href="' + location.href + '">' + page.outerHTML; }`
