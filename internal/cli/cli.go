@@ -19,7 +19,6 @@ package cli
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -259,7 +258,7 @@ func (a *app) leaf(l leaf) *cobra.Command {
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := oneOf("-o", a.format, formats); err != nil {
-			return cmp.Or(outputHabit(cmd, a.format), err)
+			return err
 		}
 		if a.schema {
 			_, err := a.out.WriteString(schemaOf(l.result) + "\n")

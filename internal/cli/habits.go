@@ -64,9 +64,6 @@ var settingFlags = map[string]string{
 // habit returns what to use instead of a flag of Kafka's tools, as the end of an error message. It
 // is empty if cmd has nothing of the kind.
 func habit(cmd *cobra.Command, flag string) string {
-	if pointer := otherToolsFlag(cmd, flag); pointer != "" {
-		return pointer
-	}
 	if why := needless[flag]; why != "" {
 		return ": " + why
 	}
@@ -92,9 +89,6 @@ func habit(cmd *cobra.Command, flag string) string {
 // habitualCommand is what habit is for flags, for a command that cmd does not have: one of Kafka's
 // tools, or an action that has another name or another place here.
 func habitualCommand(cmd *cobra.Command, name string) string {
-	if ours := rpkCommands[strings.TrimPrefix(cmd.CommandPath()+" "+name, cmd.Root().Name()+" ")]; ours != "" {
-		return didYouMean([]string{cmd.Root().Name() + " " + ours})
-	}
 	tool := strings.TrimSuffix(strings.TrimPrefix(name, "kafka-"), ".sh")
 	if ours := kafkaTools[tool]; ours != "" && !cmd.HasParent() {
 		return didYouMean([]string{cmd.Name() + " " + ours})

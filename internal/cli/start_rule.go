@@ -10,7 +10,7 @@ import (
 
 // parseOffset parses the value of a flag such as --offset.
 func parseOffset(flag, text string, read timeParser, now time.Time) (admin.StartRule, error) {
-	bad := usagef("%s %s: write start, end, 42, -10, +10, @2h or @2026-12-24%s", flag, text, offsetHabit(text))
+	bad := usagef("%s %s: write start, end, 42, -10, +10, @2h or @2026-12-24", flag, text)
 	switch {
 	case text == "start" || text == "earliest":
 		return admin.StartRule{Kind: "start"}, nil
