@@ -31,14 +31,10 @@ func TestKubernetesScalars(t *testing.T) {
 }
 
 func TestKustomization(t *testing.T) {
-	for text, unrendered := range map[string]string{
-		"resources: [./topic.yaml]\nnamespace: kafka":                 "",
-		"patches: [{path: patch.yaml, target: {kind: Kafka}}]":        "",
-		"patches: [{path: patch.yaml, target: {kind: Kafka.*}}]":      "patches",
-		"patchesStrategicMerge: [patch.yaml]":                         "patchesStrategicMerge",
-		"resources: [topic.yaml, ../base]":                            "../base",
-		"kind: Kustomization\nnamePrefix: prod-":                      "namePrefix",
-		"apiVersion: kustomize.config.k8s.io/v1beta1\nnameSuffix: -a": "nameSuffix",
+	for _, text := range []string{
+		"resources: [topic.yaml, ../base]",
+		"kind: Kustomization\nnamePrefix: prod-",
+		"apiVersion: kustomize.config.k8s.io/v1beta1\nnameSuffix: -a",
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{"kustomization.yaml": text, "topic.yaml": kafkaTopic, "patch.yaml": "- {op: remove, path: /spec/config}"} {
@@ -51,8 +47,7 @@ func TestKustomization(t *testing.T) {
 			t.Fatalf("%s: %v", text, err)
 		}
 		err = (&planner{files: f, opts: Options{Prune: true}}).checkFiles(t.Context())
-		noted := strings.Contains(strings.Join(f.Notes, "\n"), unrendered+`" is not applied`)
-		if want := unrendered != ""; noted != want || (err != nil) != want {
+		if err == nil || !strings.Contains(err.Error(), kustomizeRemedy) || !strings.Contains(strings.Join(f.Notes, "\n"), kustomizeRemedy) {
 			t.Errorf("%s: the notes are %q, and pruning gets %v", text, f.Notes, err)
 		}
 	}

@@ -30,16 +30,14 @@ type Files struct {
 	included  []string // the paths of the schema files that the files name
 	postponed []string // the JSON files in directories that may be among those
 
-	visited    map[string]bool // the absolute paths of the files and directories that were read
-	kustomized []value         // the resources that Kustomizations list, each named by its path
-	unrendered []value         // the entries of Kustomizations that may add or change resources
+	kustomization value // the last one among the files; not set if there is none
 }
 
 // Load reads files, and those named *.yaml, *.yml or *.json anywhere below directories. The path
 // "-" is stdin. It returns the errors of all files, joined. Files that declare nothing at all are
 // an error too.
 func Load(paths []string, stdin io.Reader) (*Files, error) {
-	f := &Files{sections: map[string]section{}, visited: map[string]bool{}}
+	f := &Files{sections: map[string]section{}}
 	var errs []error
 	for _, name := range paths {
 		if name != "-" {
@@ -60,9 +58,8 @@ func Load(paths []string, stdin io.Reader) (*Files, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	f.checkKustomized()
-	if len(f.sections) == 0 && len(f.unrendered) > 0 {
-		return nil, f.unrendered[0].errorf("nothing is declared without %q; %s", f.unrendered[0].name, kustomizeRemedy)
+	if len(f.sections) == 0 && f.kustomization.isSet() {
+		return nil, f.kustomization.errorf("nothing is declared beside this Kustomization; %s", kustomizeRemedy)
 	}
 	if len(f.sections) == 0 {
 		return nil, fmt.Errorf("nothing is declared in %s (ottla export prints an example; a directory is searched for *.yaml, *.yml and *.json)", strings.Join(paths, ", "))
@@ -82,7 +79,6 @@ func (f *Files) readPath(name string, named bool) error {
 		if !named && info.Name() != "Kustomization" && !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
 			return nil
 		}
-		f.visited[absolute(name)] = true
 		text, err := textfile.ReadFile(name)
 		if err != nil {
 			return err
@@ -93,7 +89,6 @@ func (f *Files) readPath(name string, named bool) error {
 		}
 		return f.readText(name, text)
 	}
-	f.visited[absolute(name)] = true
 	entries, err := os.ReadDir(name)
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), ".") {
@@ -145,7 +140,8 @@ func (f *Files) readText(name, text string) error {
 		switch m := v.mapping(); {
 		case in.failures > before: // mapping has said why
 		case isKustomization(m):
-			f.readKustomization(m)
+			f.notef("%s: a Kustomization is skipped; %s", v.place(), kustomizeRemedy)
+			f.kustomization = v
 		case m.get("apiVersion").isSet() || m.get("kind").isSet():
 			f.readKubernetes(m)
 		default:

@@ -23,8 +23,8 @@ func (p *planner) checkFiles(ctx context.Context) error {
 	if empty := p.files.empty; len(empty) > 0 {
 		return fmt.Errorf("--prune is refused, because what an empty file declared would be deleted: %s (restore or remove the file)", strings.Join(empty, ", "))
 	}
-	if entries := p.files.unrendered; len(entries) > 0 {
-		return entries[0].errorf("--prune is refused, because what %q adds or changes would be deleted (%s)", entries[0].name, kustomizeRemedy)
+	if k := p.files.kustomization; k.isSet() {
+		return k.errorf("--prune is refused, because what this Kustomization adds or changes would be deleted (%s)", kustomizeRemedy)
 	}
 	declared := p.files.clusterID
 	if !declared.isSet() {
