@@ -14,6 +14,7 @@ import (
 	"fmt"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // Parse parses a schema. It checks names and defaults, unless the source is stored.
@@ -103,12 +104,12 @@ type node struct {
 	// index has the position of each field or symbol by its name, or of each branch by its label.
 	index map[string]int
 
-	external bool     // a named type that an import defines
-	name     string   // the full name of a named type
-	aliases  []string // full names
-	logical  string   // logicalType, else the name that Kafka Connect gave the type, or ""
-	scale    int      // of the logical type decimal
-	source   object   // the definition; zero for a union or a bare primitive
+	external bool             // a named type that an import defines
+	name     string           // the full name of a named type
+	aliases  []string         // full names
+	logical  string           // logicalType, else the name that Kafka Connect gave the type, or ""
+	scale    int              // of the logical type decimal
+	source   *jsontree.Object // the definition; nil for a union or a bare primitive
 }
 
 // label returns the name that tags the type in a union.
@@ -134,7 +135,7 @@ type field struct {
 	aliases      []string
 	hasDefault   bool
 	defaultValue any // a JSON value; see parseJSON
-	source       object
+	source       *jsontree.Object
 }
 
 // markEmpty sets empty and nonEmpty of records. A record that contains itself is not empty.

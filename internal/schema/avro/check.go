@@ -8,6 +8,7 @@ import (
 	twmb "github.com/twmb/avro"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // maxDefaultSteps limits the work of checking defaults. A value is tried against each branch of a
@@ -65,13 +66,13 @@ func (c *defaultChecker) valid(t *node, v any) bool {
 		return t.kind == kindString || t.kind == kindBytes || t.kind == kindEnum || t.kind == kindFixed
 	case []any:
 		return t.kind == kindArray && !slices.ContainsFunc(v, func(item any) bool { return !c.valid(t.items, item) })
-	case object:
+	case *jsontree.Object:
 		if t.kind == kindMap {
-			return !slices.ContainsFunc(v.keys, func(key string) bool { return !c.valid(t.items, v.values[key]) })
+			return !slices.ContainsFunc(v.Keys, func(key string) bool { return !c.valid(t.items, v.Members()[key]) })
 		}
 		c.steps -= len(t.fields)
 		return t.kind == kindRecord && !slices.ContainsFunc(t.fields, func(f *field) bool {
-			if value, ok := v.values[f.name]; ok {
+			if value, ok := v.Members()[f.name]; ok {
 				return !c.valid(f.typ, value)
 			}
 			return !f.hasDefault

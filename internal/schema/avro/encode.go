@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // The budget of an encoder bounds its time and output, which defaults and nested unions can make
@@ -42,8 +43,8 @@ func (e *encoder) value(t *node, v any, f form, depth int) *mismatch {
 	if e.budget -= valueCost; e.budget < 0 {
 		return mismatchf("the value is too complex, with its defaults and unions")
 	}
-	if o, ok := v.(object); ok && len(o.repeated) > 0 && f != defaultForm {
-		return mismatchf("it is set twice").in(fieldStep(o.repeated[0]))
+	if o, ok := v.(*jsontree.Object); ok && len(o.Repeated) > 0 && f != defaultForm {
+		return mismatchf("it is set twice").in(fieldStep(o.Repeated[0]))
 	}
 	if t.kind == kindUnion {
 		return e.union(t, v, f, depth)
@@ -77,7 +78,7 @@ func (e *encoder) value(t *node, v any, f form, depth int) *mismatch {
 		if t.kind == kindArray {
 			return e.array(t, v, f, depth+1)
 		}
-	case object:
+	case *jsontree.Object:
 		switch t.kind {
 		case kindRecord:
 			return e.record(t, v, f, depth+1)
@@ -102,7 +103,7 @@ func expected(t *node, f form) string {
 	}
 	switch {
 	case t.logical == "decimal" && f != defaultForm:
-		return fmt.Sprintf("a decimal of precision %s and scale %d, written without quotes", describe(t.source.values["precision"]), t.scale)
+		return fmt.Sprintf("a decimal of precision %s and scale %d, written without quotes", describe(t.source.Members()["precision"]), t.scale)
 	case t.logical == "uuid" && t.size == 16:
 		return fmt.Sprintf("a uuid such as %q", schema.GUID{})
 	case t.logical == "duration" && t.size == 12:
@@ -227,14 +228,14 @@ func (e *encoder) array(t *node, items []any, f form, depth int) *mismatch {
 	return nil
 }
 
-func (e *encoder) entries(t *node, o object, f form, depth int) *mismatch {
-	if len(o.keys) > 0 {
-		e.long(int64(len(o.keys)))
+func (e *encoder) entries(t *node, o *jsontree.Object, f form, depth int) *mismatch {
+	if len(o.Keys) > 0 {
+		e.long(int64(len(o.Keys)))
 	}
-	for _, key := range o.keys {
+	for _, key := range o.Keys {
 		e.budget -= int64(len(key))
 		e.out = appendSized(e.out, key)
-		if m := e.value(t.items, o.values[key], f, depth); m != nil {
+		if m := e.value(t.items, o.Members()[key], f, depth); m != nil {
 			return m.in(keyStep(key))
 		}
 	}
@@ -242,9 +243,9 @@ func (e *encoder) entries(t *node, o object, f form, depth int) *mismatch {
 	return nil
 }
 
-func (e *encoder) record(t *node, o object, f form, depth int) *mismatch {
+func (e *encoder) record(t *node, o *jsontree.Object, f form, depth int) *mismatch {
 	if f != defaultForm { // Java ignores unknown keys in a default
-		for _, key := range o.keys {
+		for _, key := range o.Keys {
 			e.budget--
 			if _, ok := t.index[key]; !ok {
 				return mismatchf("%s has no such field", t).in(fieldStep(key))
@@ -253,7 +254,7 @@ func (e *encoder) record(t *node, o object, f form, depth int) *mismatch {
 	}
 	for _, field := range t.fields {
 		var m *mismatch
-		if v, ok := o.values[field.name]; ok {
+		if v, ok := o.Members()[field.name]; ok {
 			m = e.value(field.typ, v, f, depth)
 		} else if !field.hasDefault {
 			m = mismatchf("it is missing, and has no default")
@@ -269,14 +270,14 @@ func (e *encoder) record(t *node, o object, f form, depth int) *mismatch {
 
 // union writes the branch that a tag names, or else one that takes the value.
 func (e *encoder) union(t *node, v any, f form, depth int) *mismatch {
-	if o, ok := v.(object); ok && f == avroForm && len(o.keys) == 1 {
-		if i, ok := t.index[o.keys[0]]; ok {
+	if o, ok := v.(*jsontree.Object); ok && f == avroForm && len(o.Keys) == 1 {
+		if i, ok := t.index[o.Keys[0]]; ok {
 			if e.locating {
-				return ambiguousf("%s can be a key, or the tag of a union as in Avro's JSON encoding", describe(o.keys[0]))
+				return ambiguousf("%s can be a key, or the tag of a union as in Avro's JSON encoding", describe(o.Keys[0]))
 			}
 			e.sawTag = true
 			e.long(int64(i))
-			return e.value(t.branches[i], o.values[o.keys[0]], f, depth)
+			return e.value(t.branches[i], o.Members()[o.Keys[0]], f, depth)
 		}
 	}
 	return e.untagged(t, v, f, depth)
@@ -341,7 +342,7 @@ func otherMeaning(first, later *node, v any, f form) bool {
 			return f == plainForm || fitOf(first, v, f) != natural
 		}
 		return !first.kind.floating() || !later.kind.floating()
-	case object:
+	case *jsontree.Object:
 		return later.kind == kindRecord || later.kind == kindMap
 	}
 	return false

@@ -9,39 +9,19 @@ import (
 	"unicode/utf8"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
-// An object is a JSON object that remembers the order of its keys. A repeated key has its first
-// position and its last value.
-type object struct {
-	keys     []string
-	values   map[string]any
-	repeated []string // the keys that the text has more than once
-}
-
-// text returns the value of a key, if that is a string.
-func (o object) text(key string) (string, bool) {
-	s, ok := o.values[key].(string)
-	return s, ok
-}
-
-// parseJSON returns nil, a bool, a json.Number, a string, a []any or an object.
+// parseJSON is [jsontree.Parse] for a text that must be UTF-8.
 func parseJSON(text []byte) (any, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("the text is not valid UTF-8")
 	}
-	if !json.Valid(text) { // which also limits the depth
-		err := json.Unmarshal(text, new(any))
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			before := text[:max(syntax.Offset-1, 0)]
-			line, column := 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n')
-			err = fmt.Errorf("line %d, column %d: %w", line, column, err)
-		}
+	v, err := jsontree.Parse(text)
+	if err != nil {
 		return nil, fmt.Errorf("the text is not JSON: %w", err)
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	return readJSON(d)
+	return v, nil
 }
 
 // escapes matches an escaped backslash or surrogate pair, or else half of a pair as its group.
@@ -60,35 +40,6 @@ func parseValue(text []byte) (any, error) {
 		}
 	}
 	return v, nil
-}
-
-func readJSON(d *json.Decoder) (any, error) {
-	token, err := d.Token()
-	if _, nested := token.(json.Delim); !nested {
-		return token, err
-	}
-	var items []any // of an object, keys and values in turn
-	for d.More() {
-		item, err := readJSON(d)
-		if err != nil {
-			return nil, err
-		}
-		items = append(items, item)
-	}
-	if _, err := d.Token(); err != nil || token == json.Delim('[') {
-		return items, err
-	}
-	o := object{values: make(map[string]any, len(items)/2)}
-	for i := 0; i < len(items); i += 2 {
-		key := items[i].(string)
-		if _, repeated := o.values[key]; !repeated {
-			o.keys = append(o.keys, key)
-		} else {
-			o.repeated = append(o.repeated, key)
-		}
-		o.values[key] = items[i+1]
-	}
-	return o, nil
 }
 
 // scan returns the text of a schema with spaces in place of its comments, which Java's parser
@@ -151,7 +102,7 @@ func describe(v any) string {
 		return clip(string(v))
 	case []any:
 		return "an array"
-	case object:
+	case *jsontree.Object:
 		return "an object"
 	}
 	return fmt.Sprint(v)

@@ -106,7 +106,7 @@ func validLogicalBytes(t *node, b []byte) bool {
 }
 
 func withinPrecision(t *node, unscaled *big.Int) bool {
-	precision, ok := intValue(t.source.values["precision"])
+	precision, ok := intValue(t.source.Members()["precision"])
 	return !ok || len(new(big.Int).Abs(unscaled).String()) <= precision
 }
 
@@ -148,7 +148,7 @@ func parseDecimal(t *node, number json.Number) ([]byte, bool) {
 // logicalKeys returns the properties that define the logical type of t, if Java knows that type and
 // finds it valid. Normalization prints them first.
 func logicalKeys(t *node) []string {
-	name, _ := t.source.text("logicalType")
+	name, _ := t.source.Text("logicalType")
 	l, valid := timeTypes[name]
 	valid = valid && l.kind == t.kind && !strings.Contains(name, ".") // not Debezium's
 	switch name {
@@ -159,7 +159,7 @@ func logicalKeys(t *node) []string {
 	case "big-decimal":
 		valid = t.kind == kindBytes
 	case "decimal":
-		precision, _ := intValue(t.source.values["precision"])
+		precision, _ := intValue(t.source.Members()["precision"])
 		fits := t.kind == kindBytes || t.kind == kindFixed && float64(precision) <= math.Log10(2)*(8*float64(t.size)-1)
 		switch {
 		case !fits || precision <= 0 || t.scale < 0 || t.scale > precision:

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 const (
@@ -62,7 +63,7 @@ func (p *parser) parse(v any, namespace string) (*node, error) {
 		return p.resolve(v, namespace)
 	case []any:
 		return p.parseUnion(v, namespace)
-	case object:
+	case *jsontree.Object:
 		return p.parseObject(v, namespace)
 	}
 	return nil, fmt.Errorf("%s is not a type", describe(v))
@@ -126,14 +127,14 @@ func (p *parser) parseUnion(branches []any, namespace string) (*node, error) {
 	return t, nil
 }
 
-func (p *parser) parseObject(o object, namespace string) (t *node, err error) {
-	typeName, _ := o.text("type")
+func (p *parser) parseObject(o *jsontree.Object, namespace string) (t *node, err error) {
+	typeName, _ := o.Text("type")
 	if typeName == "error" { // a record that a protocol throws
 		typeName = "record"
 	}
 	i := slices.Index(kindNames[:kindUnion], typeName)
 	if i < 0 {
-		inner, ok := o.values["type"]
+		inner, ok := o.Members()["type"]
 		if !ok {
 			return nil, errors.New(`an object has no "type"`)
 		}
@@ -144,10 +145,10 @@ func (p *parser) parseObject(o object, namespace string) (t *node, err error) {
 	}
 	t = &node{kind: kind(i), empty: kind(i) == kindNull, source: o}
 	var ok bool
-	if t.logical, ok = o.text("logicalType"); !ok {
-		t.logical, _ = o.text("connect.name")
+	if t.logical, ok = o.Text("logicalType"); !ok {
+		t.logical, _ = o.Text("connect.name")
 	}
-	if scale, ok := o.values["scale"].(json.Number); ok {
+	if scale, ok := o.Members()["scale"].(json.Number); ok {
 		f, _ := scale.Float64() // infinite if it is out of range
 		t.scale = int(max(-1, min(f, math.MaxInt32)))
 	}
@@ -157,7 +158,7 @@ func (p *parser) parseObject(o object, namespace string) (t *node, err error) {
 	case t.kind.primitive():
 		return t, nil
 	}
-	items, ok := o.values[itemsKey(t.kind)]
+	items, ok := o.Members()[itemsKey(t.kind)]
 	if !ok {
 		return nil, fmt.Errorf("the %s has no %q", t.kind, itemsKey(t.kind))
 	}
@@ -175,11 +176,11 @@ func itemsKey(k kind) string {
 
 // define completes a named type, and makes it known.
 func (p *parser) define(t *node, namespace string) (_ *node, err error) {
-	name, ok := t.source.text("name")
+	name, ok := t.source.Text("name")
 	if !ok {
 		return nil, fmt.Errorf(`the %s has no "name"`, t.kind)
 	}
-	if own, ok := t.source.text("namespace"); ok {
+	if own, ok := t.source.Text("namespace"); ok {
 		namespace = own
 	}
 	if t.name, err = p.qualify(name, namespace); err != nil {
@@ -206,7 +207,7 @@ func (p *parser) define(t *node, namespace string) (_ *node, err error) {
 
 // complete reports whether all fields of t have been parsed.
 func (t *node) complete() bool {
-	fields, _ := t.source.values["fields"].([]any)
+	fields, _ := t.source.Members()["fields"].([]any)
 	return t.kind != kindRecord || len(t.fields) == len(fields)
 }
 
@@ -228,12 +229,12 @@ func (p *parser) parseDefinition(t *node) error {
 	}
 	switch t.kind {
 	case kindFixed:
-		if t.size, ok = intValue(t.source.values["size"]); !ok || t.size < 0 {
+		if t.size, ok = intValue(t.source.Members()["size"]); !ok || t.size < 0 {
 			return fmt.Errorf(`%s needs a "size" that is a whole number of bytes`, t)
 		}
 		t.empty = t.size == 0
 	case kindEnum:
-		if t.symbols, ok = stringList(t.source, "symbols"); !ok || t.source.values["symbols"] == nil {
+		if t.symbols, ok = stringList(t.source, "symbols"); !ok || t.source.Members()["symbols"] == nil {
 			return fmt.Errorf(`%s needs "symbols" that are an array of strings`, t)
 		}
 		t.index = make(map[string]int, len(t.symbols))
@@ -248,15 +249,15 @@ func (p *parser) parseDefinition(t *node) error {
 }
 
 func (p *parser) parseFields(t *node, namespace string) error {
-	fields, ok := t.source.values["fields"].([]any)
+	fields, ok := t.source.Members()["fields"].([]any)
 	if !ok {
 		return fmt.Errorf(`%s has no array of "fields"`, t)
 	}
 	p.records = append(p.records, t)
 	t.index = make(map[string]int, len(fields))
 	for i, v := range fields {
-		o, _ := v.(object)
-		name, ok := o.text("name")
+		o, _ := v.(*jsontree.Object)
+		name, ok := o.Text("name")
 		if !ok {
 			return fmt.Errorf(`field %d of %s has no "name"`, i+1, t)
 		}
@@ -270,7 +271,7 @@ func (p *parser) parseFields(t *node, namespace string) error {
 }
 
 func (p *parser) parseField(f *field, namespace string) (err error) {
-	typ, ok := f.source.values["type"]
+	typ, ok := f.source.Members()["type"]
 	if !ok {
 		return errors.New(`it has no "type"`)
 	}
@@ -283,10 +284,10 @@ func (p *parser) parseField(f *field, namespace string) (err error) {
 	if err := checkLength(append([]string{f.name}, f.aliases...)...); err != nil {
 		return err
 	}
-	if order, ok := f.source.values["order"]; ok && p.strict && f.order() == "" {
+	if order, ok := f.source.Members()["order"]; ok && p.strict && f.order() == "" {
 		return fmt.Errorf(`its "order" is %s, not ascending, descending or ignore`, describe(order))
 	}
-	f.defaultValue, f.hasDefault = f.source.values["default"]
+	f.defaultValue, f.hasDefault = f.source.Members()["default"]
 	// Java reads a string as a number here, which is the only way to write NaN.
 	if s, ok := f.defaultValue.(string); ok && (f.typ.kind == kindFloat || f.typ.kind == kindDouble) {
 		if x, ok := nonFinite[s]; ok {
@@ -300,7 +301,7 @@ func (p *parser) parseField(f *field, namespace string) (err error) {
 
 // order returns the field's sort order in lower case, or "" if it has no valid one.
 func (f *field) order() string {
-	order, _ := f.source.text("order")
+	order, _ := f.source.Text("order")
 	if order = strings.ToLower(order); order == "ascending" || order == "descending" || order == "ignore" {
 		return order
 	}
@@ -308,8 +309,8 @@ func (f *field) order() string {
 }
 
 // stringList returns the array of strings under a key. ok is false if the key has another value.
-func stringList(o object, key string) (list []string, ok bool) {
-	v, present := o.values[key]
+func stringList(o *jsontree.Object, key string) (list []string, ok bool) {
+	v, present := o.Members()[key]
 	items, ok := v.([]any)
 	for _, item := range items {
 		s, ok := item.(string)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/schema/jsontree"
 )
 
 // Text prints what Java's Schema.toString does, byte for byte, since a GUID is a digest of it. The
@@ -89,7 +91,7 @@ func (p *printer) node(t *node, namespace string) {
 }
 
 func (p *printer) define(t *node, enclosing string) {
-	typeName, _ := t.source.text("type") // "error" is a record
+	typeName, _ := t.source.Text("type") // "error" is a record
 	if p.normalize || p.bare {
 		typeName = t.kind.String()
 	}
@@ -100,7 +102,7 @@ func (p *printer) define(t *node, enclosing string) {
 	if namespace != enclosing {
 		p.member("namespace", namespace)
 	}
-	if doc, ok := t.source.text("doc"); ok && !p.bare && (doc != "" || !p.normalize) {
+	if doc, ok := t.source.Text("doc"); ok && !p.bare && (doc != "" || !p.normalize) {
 		p.member("doc", doc)
 	}
 	switch t.kind {
@@ -110,7 +112,7 @@ func (p *printer) define(t *node, enclosing string) {
 	case kindEnum:
 		p.key("symbols")
 		printList(p, t.symbols, p.quote)
-		if symbol, ok := t.source.text("default"); ok {
+		if symbol, ok := t.source.Text("default"); ok {
 			p.member("default", symbol)
 		}
 	default:
@@ -127,7 +129,7 @@ func (p *printer) field(f *field, namespace string) {
 	p.key("type")
 	p.node(f.typ, namespace)
 	if !p.bare {
-		if doc, ok := f.source.text("doc"); ok {
+		if doc, ok := f.source.Text("doc"); ok {
 			p.member("doc", doc)
 		}
 		if f.hasDefault {
@@ -187,8 +189,11 @@ func (p *printer) typeProperties(t *node) []string {
 }
 
 // keys returns the keys of an object, except some.
-func (p *printer) keys(o object, except []string) []string {
-	keys := slices.DeleteFunc(slices.Clone(o.keys), func(key string) bool { return slices.Contains(except, key) })
+func (p *printer) keys(o *jsontree.Object, except []string) []string {
+	if o == nil {
+		return nil
+	}
+	keys := slices.DeleteFunc(slices.Clone(o.Keys), func(key string) bool { return slices.Contains(except, key) })
 	if p.normalize {
 		slices.Sort(keys)
 	}
@@ -218,9 +223,9 @@ func (p *printer) member(key string, v any) {
 	p.value(v, nil)
 }
 
-func (p *printer) members(o object, keys []string) {
+func (p *printer) members(o *jsontree.Object, keys []string) {
 	for _, key := range keys {
-		p.member(key, o.values[key])
+		p.member(key, o.Members()[key])
 	}
 }
 
@@ -242,7 +247,7 @@ func (p *printer) value(v any, t *node) {
 		p.double(float64(v), t)
 	case []any:
 		printList(p, v, func(item any) { p.value(item, t.part("")) })
-	case object:
+	case *jsontree.Object:
 		p.WriteByte('{')
 		for i, key := range p.keys(v, nil) {
 			if i > 0 {
@@ -250,7 +255,7 @@ func (p *printer) value(v any, t *node) {
 			}
 			p.quote(key)
 			p.WriteByte(':')
-			p.value(v.values[key], t.part(key))
+			p.value(v.Members()[key], t.part(key))
 		}
 		p.WriteByte('}')
 	}

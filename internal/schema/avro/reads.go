@@ -158,7 +158,7 @@ func (c *comparison) compareNamed(p *pair) {
 			c.report(p, "FIXED_SIZE_MISMATCH", "has %d bytes in %s, but %d in %s", w.size, c.writer, r.size, c.reader)
 		}
 	case kindEnum:
-		if _, ok := r.source.text("default"); ok {
+		if _, ok := r.source.Text("default"); ok {
 			return
 		}
 		c.steps += len(w.symbols)

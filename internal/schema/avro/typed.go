@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"ottla/internal/schema/jsontree"
 	"ottla/internal/schema/typed"
 )
 
@@ -68,7 +69,7 @@ func (c *planner) expand(p *plan) bool {
 	default:
 		p.typ.Kind = typed.Struct
 		for _, f := range t.fields {
-			doc, _ := f.source.text("doc")
+			doc, _ := f.source.Text("doc")
 			p.addField(f.name, doc, c.plan(f.typ))
 		}
 	}
@@ -120,12 +121,12 @@ func (p *plan) addField(name, doc string, part *plan) {
 // logicalOf ignores an invalid logical type, as the specification says. Kafka Connect's name goes
 // first, because its converter writes the precision 64 for a decimal that has none.
 func logicalOf(t *node, base typed.Type) (typed.Logical, bool) {
-	name, ok := t.source.text("connect.name")
+	name, ok := t.source.Text("connect.name")
 	if !ok {
 		name = t.name
 	}
-	parameters, _ := t.source.values["connect.parameters"].(object)
-	if l, ok := typed.Connect(name, typed.ConnectParameters(parameters.values), base); ok && t.kind != kindNull {
+	parameters, _ := t.source.Members()["connect.parameters"].(*jsontree.Object)
+	if l, ok := typed.Connect(name, typed.ConnectParameters(parameters.Members()), base); ok && t.kind != kindNull {
 		return l, true
 	}
 	if logicalKeys(t) == nil {
@@ -133,7 +134,7 @@ func logicalOf(t *node, base typed.Type) (typed.Logical, bool) {
 	}
 	switch t.logical {
 	case "decimal":
-		precision, _ := intValue(t.source.values["precision"])
+		precision, _ := intValue(t.source.Members()["precision"])
 		return typed.Unscaled(precision, t.scale), true
 	case "big-decimal":
 		return typed.Logical{Type: typed.Type{Kind: typed.String}, Convert: fromBigDecimal}, true

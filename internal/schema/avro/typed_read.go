@@ -14,7 +14,7 @@ func (p *plan) Decode(payload []byte, a *typed.Arena) (typed.Value, error) {
 	r := typedReader{validator{data: payload, records: maxDepth + recordsPerByte*int64(len(payload))}, a.Quota()}
 	var v typed.Value
 	var m *mismatch
-	if t := p.node; t.kind == kindBytes && (t.logical == "" || t.source.values["connect.name"] != nil) {
+	if t := p.node; t.kind == kindBytes && (t.logical == "" || t.source.Members()["connect.name"] != nil) {
 		v = typed.BytesValue(payload) // serializers write no length before them
 		m = r.convert(p, &v)
 	} else if m = r.read(p, &v); m == nil && r.left() > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // logicalUnits has the logical types of the specification that are times.
@@ -30,9 +31,9 @@ func (t *node) units() (logical, connect schema.Unit) {
 	case isBinary && t.logical == "big-decimal":
 		logical = "a big-decimal"
 	}
-	name, _ := t.source.text("connect.name")
-	parameters, _ := t.source.values["connect.parameters"].(object)
-	scale, _ := parameters.text("scale")
+	name, _ := t.source.Text("connect.name")
+	parameters, _ := t.source.Members()["connect.parameters"].(*jsontree.Object)
+	scale, _ := parameters.Text("scale")
 	connect = schema.ConnectUnit(name, scale)
 	return cmp.Or(logical, connect), cmp.Or(connect, logical)
 }

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // The limits of a schema together with its imports. The library's compiler takes time in
@@ -122,7 +123,7 @@ func (c *census) count(doc any) any { return c.plain(doc, 0, 0) }
 func (c *census) plain(v any, pointer, depth int) any {
 	size := 1
 	switch v := v.(type) {
-	case *object, bool:
+	case *jsontree.Object, bool:
 		size = 8
 	case json.Number:
 		size += measure([]byte(v)).digits / 64
@@ -144,15 +145,15 @@ func (c *census) plain(v any, pointer, depth int) any {
 			items[i] = c.plain(item, pointer+len("/0"), depth)
 		}
 		return items
-	case *object:
+	case *jsontree.Object:
 		c.subschemas++
 		c.pointerBytes += int64(pointer)
 		for _, keyword := range []string{"$id", "id"} {
-			id, _ := v.members[keyword].(string)
+			id, _ := v.Text(keyword)
 			pointer += len(withoutFragment(id))
 		}
-		members := make(map[string]any, len(v.members))
-		for key, member := range v.members {
+		members := make(map[string]any, len(v.Members()))
+		for key, member := range v.Members() {
 			members[key] = c.plain(member, pointer+1+len(key), depth+1)
 			if text, ok := member.(string); ok {
 				c.countLink(key, text)

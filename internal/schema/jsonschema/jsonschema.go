@@ -25,6 +25,7 @@ import (
 	"sync"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 type parsed struct {
@@ -43,8 +44,8 @@ func Parse(source schema.Source) (schema.Schema, error) {
 		return nil, err
 	}
 	s := &parsed{source: source, text: printDocument(doc, false), normalized: printDocument(doc, true)}
-	if o, ok := doc.(*object); ok {
-		s.title, _ = o.members["title"].(string)
+	if o, ok := doc.(*jsontree.Object); ok {
+		s.title, _ = o.Text("title")
 	}
 	if s.root, err = compile(doc, source.Imports); err != nil {
 		return nil, err

@@ -56,10 +56,7 @@ func (s *parsed) mayHaveUnits() bool {
 }
 
 func (h hints) unit() schema.Unit {
-	var scale string
-	if h.parameters != nil {
-		scale, _ = h.parameters.members["scale"].(string)
-	}
+	scale, _ := h.parameters.Text("scale")
 	return schema.ConnectUnit(h.title, scale)
 }
 

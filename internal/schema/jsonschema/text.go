@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,73 +11,24 @@ import (
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
-// An object is a JSON object that keeps the order of its keys. A repeated key has its first
-// position and its last value.
-type object struct {
-	keys    []string
-	members map[string]any
-}
-
-// readDocument reads the text of a schema. Objects are of type *object, numbers [json.Number].
+// readDocument is [jsontree.Parse] for the text of a schema.
 func readDocument(text string) (any, error) {
 	data := []byte(text)
 	if err := measure(data).check(); err != nil {
 		return nil, fmt.Errorf("%w: it %w", schema.ErrTooLarge, err)
 	}
-	if err := syntaxError(data); err != nil {
-		return nil, fmt.Errorf("the schema is %w", err)
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	doc, err := readValue(d)
+	doc, err := jsontree.Parse(data)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the schema is not valid JSON: %w", err)
 	}
 	switch doc.(type) {
-	case *object, bool:
+	case *jsontree.Object, bool:
 		return doc, nil
 	}
 	return nil, errors.New("a JSON Schema must be an object, true or false")
-}
-
-// syntaxError returns a phrase that says where data stops being JSON, or nil.
-func syntaxError(data []byte) error {
-	var syntax *json.SyntaxError
-	if !errors.As(json.Unmarshal(data, new(json.RawMessage)), &syntax) {
-		return nil
-	}
-	before := data[:max(syntax.Offset-1, 0)]
-	line, column := 1+bytes.Count(before, []byte{'\n'}), len(before)-bytes.LastIndexByte(before, '\n')
-	return fmt.Errorf("not valid JSON: line %d, column %d: %w", line, column, syntax)
-}
-
-func readValue(d *json.Decoder) (any, error) {
-	token, err := d.Token()
-	if err != nil || token != json.Delim('{') && token != json.Delim('[') {
-		return token, err
-	}
-	items := []any{} // of an object: keys and values in turn
-	for d.More() {
-		item, err := readValue(d)
-		if err != nil {
-			return nil, err
-		}
-		items = append(items, item)
-	}
-	if _, err := d.Token(); err != nil || token == json.Delim('[') {
-		return items, err
-	}
-	o := &object{members: make(map[string]any, len(items)/2)}
-	for pair := range slices.Chunk(items, 2) {
-		key := pair[0].(string)
-		if _, repeated := o.members[key]; !repeated {
-			o.keys = append(o.keys, key)
-		}
-		o.members[key] = pair[1]
-	}
-	return o, nil
 }
 
 // printDocument prints compact JSON. Escapes and numbers are spelled as by Jackson, which Confluent
@@ -91,17 +41,17 @@ func printDocument(doc any, sorted bool) string {
 func keyOf(v any) string { return string(printer{sorted: true, reduced: true}.value(nil, v)) }
 
 type printer struct {
-	sorted  bool // the keys of an *object; those of a map always are
+	sorted  bool // the keys of an *jsontree.Object; those of a map always are
 	reduced bool // numbers, so that 1 and 1.0 print the same
 }
 
 func (p printer) value(b []byte, v any) []byte {
 	switch v := v.(type) {
-	case *object:
+	case *jsontree.Object:
 		if p.sorted {
-			return p.value(b, v.members)
+			return p.value(b, v.Members())
 		}
-		return p.members(b, v.keys, v.members)
+		return p.members(b, v.Keys, v.Members())
 	case map[string]any:
 		return p.members(b, sortedKeys(v), v)
 	case []any:

@@ -125,7 +125,7 @@ func scalarType(o outline) typed.Type {
 func (h hints) logical(base typed.Type) (typed.Logical, bool) {
 	var parameters map[string]string
 	if h.parameters != nil {
-		parameters = typed.ConnectParameters(h.parameters.members)
+		parameters = typed.ConnectParameters(h.parameters.Members())
 	}
 	if l, ok := typed.Connect(h.title, parameters, base); ok || base.Kind != typed.String {
 		return l, ok

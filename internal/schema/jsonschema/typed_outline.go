@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	lib "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"ottla/internal/schema/jsontree"
 )
 
 // An outline is what decides the column type of a subschema, with its references and its allOf,
@@ -31,7 +33,7 @@ type hints struct {
 	format string
 	// These are from Confluent's converter for Kafka Connect, which puts a type's name into title.
 	title, connectType string
-	parameters         *object
+	parameters         *jsontree.Object
 }
 
 // A propertyList is immutable. Its address identifies an object's type, to detect recursion.
@@ -82,7 +84,7 @@ func (o *outliner) own(n *node) outline {
 	result := outline{types: n.types, doc: n.Description, hints: hints{title: n.Title}}
 	result.hints.format, _ = source["format"].(string)
 	result.hints.connectType, _ = source["connect.type"].(string)
-	result.hints.parameters, _ = source["connect.parameters"].(*object)
+	result.hints.parameters, _ = source["connect.parameters"].(*jsontree.Object)
 	result.huge = result.hints.format == "uint64" ||
 		n.Maximum != nil && n.Maximum.Cmp(big.NewRat(math.MaxInt64, 1)) > 0 ||
 		n.Minimum != nil && n.Minimum.Cmp(big.NewRat(math.MinInt64, 1)) < 0
@@ -105,10 +107,10 @@ func ownProperties(n *node, source map[string]any) *propertyList {
 		list.byName[name] = declaredProperty{schema: schema}
 	}
 	ranks := map[string]int{}
-	if declared, ok := source["properties"].(*object); ok {
-		for i, name := range declared.keys {
+	if declared, ok := source["properties"].(*jsontree.Object); ok {
+		for i, name := range declared.Keys {
 			ranks[name] = i
-			number, _ := membersOf(declared.members[name])["connect.index"].(json.Number)
+			number, _ := membersOf(declared.Members()[name])["connect.index"].(json.Number)
 			if index, err := strconv.Atoi(string(number)); err == nil {
 				ranks[name] = index
 			}
@@ -136,10 +138,8 @@ func (o *outliner) sourceOf(n *node) map[string]any {
 }
 
 func membersOf(v any) map[string]any {
-	if o, ok := v.(*object); ok {
-		return o.members
-	}
-	return nil
+	o, _ := v.(*jsontree.Object)
+	return o.Members()
 }
 
 // both returns the outline of the values that conform to a and b.

@@ -10,6 +10,7 @@ import (
 	lib "github.com/santhosh-tekuri/jsonschema/v6"
 
 	"ottla/internal/schema"
+	"ottla/internal/schema/jsontree"
 )
 
 // The budget of one validation, in steps. A step is about one subschema applied to one value.
@@ -51,7 +52,7 @@ func (v *validator) validate(n *node, payload []byte) error {
 	}
 	value, err := lib.UnmarshalJSON(bytes.NewReader(payload))
 	if err != nil {
-		return &schema.MismatchError{Reason: fmt.Sprint("the value is ", syntaxError(payload))}
+		return &schema.MismatchError{Reason: fmt.Sprint("the value is not valid JSON: ", jsontree.Check(payload))}
 	}
 	v.steps = budget
 	if ok := v.accepts(n, value) || v.acceptsWithFormats(n, value); v.steps < 0 {

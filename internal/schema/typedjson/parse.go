@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fastjson"
 
+	"ottla/internal/schema/jsontree"
 	"ottla/internal/schema/typed"
 )
 
@@ -35,7 +36,7 @@ func (p *parser) Parse(text []byte) (*fastjson.Value, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("the text is not valid UTF-8")
 	}
-	if len(text) > maxParsedValues && countValues(text) > maxParsedValues {
+	if len(text) > maxParsedValues && jsontree.CountValues(text) > maxParsedValues {
 		return nil, typed.ErrTooLarge
 	}
 	if p.parsed > maxParserBytes {
@@ -52,21 +53,6 @@ func (p *parser) Parse(text []byte) (*fastjson.Value, error) {
 		return nil, fmt.Errorf("the text is not valid JSON at byte %d: %w", syntax.Offset, syntax)
 	}
 	return nil, fmt.Errorf("the text is nested more than %d deep", fastjson.MaxDepth)
-}
-
-// countValues returns about how many values a text has. It need not be valid JSON.
-func countValues(text []byte) (n int) {
-	for i, inString := 0, false; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '"':
-			inString = !inString
-		case inString && c == '\\':
-			i++
-		case !inString && (c == '{' || c == '[' || c == ','):
-			n++
-		}
-	}
-	return n
 }
 
 // appendJSON appends a value as valid JSON. fastjson would print a string that was read with Go's

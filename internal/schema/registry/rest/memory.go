@@ -70,22 +70,6 @@ func listing(handle func(*request) (any, error)) func(*request) (any, error) {
 	}
 }
 
-// countValues returns about how many values a JSON text has.
-func countValues(text []byte) (n int64) {
-	quoted := false
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case !quoted && (c == ',' || c == '{' || c == '['):
-			n++
-		}
-	}
-	return n
-}
-
 // encodingBytes estimates the memory for sending a response. A list is encoded item by item, unless
 // it is buffered.
 func encodingBytes(response any, buffered bool) int64 {

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/base/textfile"
 	"ottla/internal/schema"
 	"ottla/internal/schema/budget"
+	"ottla/internal/schema/jsontree"
 	"ottla/internal/schema/registry/state"
 )
 
@@ -123,7 +124,7 @@ func (r *request) setBody(raw []byte) error {
 		}
 		r.body = []byte(strings.TrimSpace(text))
 	}
-	values := countValues(r.body)
+	values := int64(jsontree.CountValues(r.body))
 	if values > maxValues {
 		return state.Errorf(state.BodyTooLarge, "The request's body has more than %s JSON values. Use less metadata and fewer rules.", humanize.Count(maxValues))
 	}
