@@ -32,41 +32,30 @@ var (
 // partitions that have no replica here.
 const groupsWait = time.Second
 
-// groupMetrics computes the metrics of groups when Prometheus asks for them. It has the groups that
-// this broker coordinates.
-type groupMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (groupMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{groupMembers, groupState, groupRebalances, groupLagRecords, groupLagSeconds} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector. The groups without series of their own are reported as
-// one.
-func (m groupMetrics) Collect(metrics chan<- prometheus.Metric) {
+// collectGroups computes the metrics of the groups that this broker coordinates. Those without
+// series of their own are reported as one.
+func (s source) collectGroups(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
-	groups, named := m.survey(ctx)
-	for batch, lags := range m.lagBatches(ctx, groups[:named]) {
+	groups, named := s.survey(ctx)
+	for batch, lags := range s.lagBatches(ctx, groups[:named]) {
 		for i, g := range batch {
 			collectGroup(metrics, g, lags[i])
 		}
 	}
 	if named < len(groups) {
-		m.collectOthers(ctx, metrics, groups[named:])
+		s.collectOthers(ctx, metrics, groups[named:])
 	}
 }
 
 // survey returns the groups that this broker coordinates. The first ones, as many as named says,
 // get series of their own: in the order of their names, as far as ottla.metrics.max.series allows.
 // The others are the rest, and those whose names are no text, which no label can have.
-func (m groupMetrics) survey(ctx context.Context) (groups []coordinator.GroupStatus, named int) {
-	all := m.Groups.Survey(ctx)
-	m.addShareOffsets(ctx, all)
+func (s source) survey(ctx context.Context) (groups []coordinator.GroupStatus, named int) {
+	all := s.Groups.Survey(ctx)
+	s.addShareOffsets(ctx, all)
 	slices.SortFunc(all, func(a, b coordinator.GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
-	room := m.view.Config().Int("ottla.metrics.max.series")
+	room := s.view.Config().Int("ottla.metrics.max.series")
 	var others []coordinator.GroupStatus
 	for _, g := range all {
 		if room >= 0 && utf8.ValidString(g.Group) {
@@ -82,17 +71,17 @@ func (m groupMetrics) survey(ctx context.Context) (groups []coordinator.GroupSta
 
 // addShareOffsets asks the share coordinators how far the share groups are. It leaves half of the
 // time to the lags of all groups.
-func (m groupMetrics) addShareOffsets(ctx context.Context, groups []coordinator.GroupStatus) {
+func (s source) addShareOffsets(ctx context.Context, groups []coordinator.GroupStatus) {
 	ctx, cancel := context.WithTimeout(ctx, groupsWait/2)
 	defer cancel()
 	var keys []share.Key
 	for i := range groups {
 		keys = append(keys, groups[i].SharePartitions...)
 	}
-	summaries := m.Shares.Summaries(ctx, keys)
+	summaries := s.Shares.Summaries(ctx, keys)
 	for i := range groups {
 		if g := &groups[i]; len(g.SharePartitions) > 0 {
-			g.SetShareOffsets(m.view.Image(), summaries)
+			g.SetShareOffsets(s.view.Image(), summaries)
 		}
 	}
 }
@@ -116,11 +105,11 @@ func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, l
 
 // collectOthers reports several groups as one. It leaves out rebalances, because their sum would
 // decrease when a group is deleted.
-func (m groupMetrics) collectOthers(ctx context.Context, metrics chan<- prometheus.Metric, groups []coordinator.GroupStatus) {
+func (s source) collectOthers(ctx context.Context, metrics chan<- prometheus.Metric, groups []coordinator.GroupStatus) {
 	members, states := 0, map[string]int{}
 	var all groupLag
 	known := false
-	for batch, lags := range m.lagBatches(ctx, groups) {
+	for batch, lags := range s.lagBatches(ctx, groups) {
 		for i, g := range batch {
 			members += g.Members
 			states[g.State]++

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"ottla/internal/audit/trail"
 	"ottla/internal/base/duty"
 	"ottla/internal/broker"
@@ -88,17 +86,6 @@ func NewReporter(o Options) *Reporter {
 		r.disks[d].look(d)
 	}
 	return r
-}
-
-// Metrics returns the collector of the metrics that every node has.
-func (r *Reporter) Metrics() prometheus.Collector { return nodeMetrics{r} }
-
-// BrokerMetrics returns the collectors of a broker whose services have started. Those of the
-// partitions have many series, and are registered apart.
-func (r *Reporter) BrokerMetrics() (summaries, partitions []prometheus.Collector) {
-	s := r.source
-	return []prometheus.Collector{queueMetrics{s}, topicMetrics{s}, usageMetrics{s}, groupMetrics{s}, transactionMetrics{s}, mirrorMetrics{s}, tableMetrics{s}},
-		[]prometheus.Collector{partitionMetrics{s}, mirroredMetrics{s}}
 }
 
 // A perImage caches a result for the last image and configuration, because one image is asked about

@@ -45,19 +45,9 @@ func lagRecords(p *protocol.MirrorPartition) int64 {
 	return max(p.SourceEnd-p.End, 0)
 }
 
-// mirrorMetrics computes a fixed number of series for each mirror when Prometheus asks for them.
-type mirrorMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (mirrorMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{mirrorState, mirrorCopied, mirrorLagRecords, mirrorLagSeconds, mirrorLagRatio, mirrorPartitions, mirrorProblems, mirrorLinkProblems} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m mirrorMetrics) Collect(metrics chan<- prometheus.Metric) {
-	for _, status := range m.mirrors() {
+// collectMirrors computes a fixed number of series for each mirror.
+func (s source) collectMirrors(metrics chan<- prometheus.Metric) {
+	for _, status := range s.mirrors() {
 		collectMirror(metrics, &status)
 	}
 }
@@ -108,20 +98,9 @@ func collectMirror(metrics chan<- prometheus.Metric, m *protocol.MirrorStatus) {
 	metrics <- prometheus.MustNewConstMetric(mirrorCopied, prometheus.CounterValue, float64(m.Bytes), m.Spec.Name)
 }
 
-// mirroredMetrics computes the series of each mirrored partition. They are registered with those of
-// [partitionMetrics].
-type mirroredMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (mirroredMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{mirroredLagRecords, mirroredLagSeconds, mirroredProblem} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m mirroredMetrics) Collect(metrics chan<- prometheus.Metric) {
-	for _, status := range m.mirrors() {
+// collectMirroredPartitions computes the series of each mirrored partition.
+func (s source) collectMirroredPartitions(metrics chan<- prometheus.Metric) {
+	for _, status := range s.mirrors() {
 		for i := range status.Partitions {
 			p := &status.Partitions[i]
 			labels := []string{status.Spec.Name, p.Topic, strconv.Itoa(int(p.Partition))}

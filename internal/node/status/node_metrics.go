@@ -28,28 +28,16 @@ var (
 		"Times that this controller moved the leaderships of a sick broker, by cause: silent, slow, disk_stalled or disk_full.", []string{"cause"}, nil)
 )
 
-// nodeMetrics computes the metrics of the log directories and the controller when
-// Prometheus asks for them.
-type nodeMetrics struct{ r *Reporter }
-
-// Describe implements prometheus.Collector.
-func (nodeMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{dirBytes, dirFree, dirsOffline, raftLeader, expiry, metadataEnd, active, offline, registered, elections, demotions,
-		stateBytes, stateLimit, principalBytes, memoryRefusals} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
+// collectNode computes the metrics of the log directories and the controller.
+func (r *Reporter) collectNode(metrics chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
-	collectMemory(metrics, m.r.view.Trackers)
+	collectMemory(metrics, r.view.Trackers)
 	failed := 0
-	for _, d := range m.r.dirs.All() {
+	for _, d := range r.dirs.All() {
 		gauge(dirBytes, float64(d.Size()), d.Path())
-		if s := m.r.disks[d]; s.total.Load() > 0 {
+		if s := r.disks[d]; s.total.Load() > 0 {
 			gauge(dirFree, float64(s.free.Load()), d.Path())
 		}
 		if d.Err() != nil {
@@ -57,17 +45,17 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		}
 	}
 	gauge(dirsOffline, float64(failed))
-	leader, _ := m.r.o.Quorum.Leader()
+	leader, _ := r.o.Quorum.Leader()
 	gauge(raftLeader, float64(leader))
-	for listener, expires := range m.r.o.Certificates.Expiries {
+	for listener, expires := range r.o.Certificates.Expiries {
 		gauge(expiry, float64(expires.Unix()), listener)
 	}
-	gauge(metadataEnd, float64(m.r.view.Image().Offset+1))
-	if m.r.o.Controller != nil {
+	gauge(metadataEnd, float64(r.view.Image().Offset+1))
+	if r.o.Controller != nil {
 		for _, cause := range protocol.DemotionCauses {
-			metrics <- prometheus.MustNewConstMetric(demotions, prometheus.CounterValue, float64(m.r.o.Controller.Controller().Demotions(cause)), cause)
+			metrics <- prometheus.MustNewConstMetric(demotions, prometheus.CounterValue, float64(r.o.Controller.Controller().Demotions(cause)), cause)
 		}
-		e := m.r.o.Controller.Controller().Elections()
+		e := r.o.Controller.Controller().Elections()
 		for kind, n := range map[string]int64{"clean": e.Clean, "preferred": e.Preferred, "unclean": e.Unclean} {
 			metrics <- prometheus.MustNewConstMetric(elections, prometheus.CounterValue, float64(n), kind)
 		}
@@ -75,10 +63,10 @@ func (m nodeMetrics) Collect(metrics chan<- prometheus.Metric) {
 	brokers := map[string]int{"active": 0, "fenced": 0, "shutdown": 0, "cordoned": 0}
 	leads, leaderless := 0, 0
 	// Without a majority a controller goes on to take itself for the active one.
-	if m.r.view.Static.IsController() && leader == m.r.view.NodeID && m.r.o.Contact.Unheard() == 0 {
+	if r.view.Static.IsController() && leader == r.view.NodeID && r.o.Contact.Unheard() == 0 {
 		leads = 1
-		img := m.r.view.Image()
-		for _, p := range m.r.illPartitions(img) {
+		img := r.view.Image()
+		for _, p := range r.illPartitions(img) {
 			if !p.Led {
 				leaderless++
 			}

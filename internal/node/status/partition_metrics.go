@@ -39,25 +39,11 @@ func partitionDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc("ottla_partition_"+name, help, []string{"topic", "partition"}, nil)
 }
 
-// partitionMetrics computes the metrics of each partition when Prometheus asks for them. They are
-// many, so they are registered apart from the others. Where a sum for each topic is enough, there
-// is only that.
-type partitionMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (partitionMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
-		topicPartitions, topicReplicas, topicInSync, topicUnderMinISR, topicAtMinISR,
-		partitionSize, partitionStart, partitionEnd, partitionPreferred, partitionUnderReplicated, groupOffset, groupPartitionLag,
-	} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
+// collectPartitions computes the metrics of each partition. Where a sum for each topic is enough,
+// there is only that.
+func (s source) collectPartitions(metrics chan<- prometheus.Metric) {
 	sizes := map[topicpartition.ByName]int64{} // a partition that moves to another directory has two logs
-	for _, d := range m.dirs.Data() {
+	for _, d := range s.dirs.Data() {
 		for _, l := range d.Logs() {
 			sizes[topicpartition.ByName{Topic: l.Topic(), Partition: l.Partition()}] += l.Size()
 		}
@@ -65,22 +51,22 @@ func (m partitionMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for tp, size := range sizes {
 		metrics <- prometheus.MustNewConstMetric(partitionSize, prometheus.GaugeValue, float64(size), tp.Topic, strconv.Itoa(int(tp.Partition)))
 	}
-	img, led := m.view.Image(), map[*metadata.Topic]*ledPartitions{}
-	for s := range m.Replicas.ReplicationStatuses {
-		topic := img.Topic(s.TopicID())
-		if topic == nil || topic.Partition(s.ID()) == nil {
+	img, led := s.view.Image(), map[*metadata.Topic]*ledPartitions{}
+	for status := range s.Replicas.ReplicationStatuses {
+		topic := img.Topic(status.TopicID())
+		if topic == nil || topic.Partition(status.ID()) == nil {
 			continue // its deletion is under way
 		}
 		if led[topic] == nil {
 			led[topic] = &ledPartitions{}
 		}
-		led[topic].add(s)
-		m.collectLed(metrics, s, topic)
+		led[topic].add(status)
+		s.collectLed(metrics, status, topic)
 	}
 	for topic, l := range led {
 		l.collect(metrics, topic)
 	}
-	m.collectGroups(metrics)
+	s.collectGroupPartitions(metrics)
 }
 
 // ledPartitions sums up the partitions of a topic that this broker leads.
@@ -116,10 +102,10 @@ func (l *ledPartitions) collect(metrics chan<- prometheus.Metric, topic *metadat
 }
 
 // collectLed collects the metrics of a partition that this broker leads.
-func (m partitionMetrics) collectLed(metrics chan<- prometheus.Metric, s *replica.ReplicationStatus, topic *metadata.Topic) {
-	partition := strconv.Itoa(int(s.ID()))
+func (s source) collectLed(metrics chan<- prometheus.Metric, status *replica.ReplicationStatus, topic *metadata.Topic) {
+	partition := strconv.Itoa(int(status.ID()))
 	gauge := func(d *prometheus.Desc, value float64) {
-		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, s.Topic(), partition)
+		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, status.Topic(), partition)
 	}
 	flag := func(set bool) float64 {
 		if set {
@@ -127,24 +113,24 @@ func (m partitionMetrics) collectLed(metrics chan<- prometheus.Metric, s *replic
 		}
 		return 0
 	}
-	gauge(partitionStart, float64(s.LogStartOffset()))
-	gauge(partitionEnd, float64(s.HighWatermark()))
-	gauge(partitionPreferred, flag(topic.Partition(s.ID()).Replicas[0] == m.view.NodeID))
-	gauge(partitionUnderReplicated, flag(s.InSync() < s.Replicas()))
+	gauge(partitionStart, float64(status.LogStartOffset()))
+	gauge(partitionEnd, float64(status.HighWatermark()))
+	gauge(partitionPreferred, flag(topic.Partition(status.ID()).Replicas[0] == s.view.NodeID))
+	gauge(partitionUnderReplicated, flag(status.InSync() < status.Replicas()))
 }
 
 // memoryPerGroupPartition is for how many bytes of the memory limit one partition of a group gets
 // series. A scrape holds all series at once, and has to fit into the memory that no pool takes.
 const memoryPerGroupPartition = 32 << 10
 
-// collectGroups collects what groups have read of each partition. As for a whole topic, there is no
-// lag if that of one partition is unknown: whoever adds them up would be misled.
-func (m partitionMetrics) collectGroups(metrics chan<- prometheus.Metric) {
+// collectGroupPartitions collects what groups have read of each partition. As for a whole topic,
+// there is no lag if that of one partition is unknown: whoever adds them up would be misled.
+func (s source) collectGroupPartitions(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
-	groups, named := groupMetrics(m).survey(ctx)
-	groups = firstGroups(m.view.Image(), groups[:named], m.view.MemoryLimit()/memoryPerGroupPartition)
-	for i, topics := range m.Lags.Groups(ctx, groups) {
+	groups, named := s.survey(ctx)
+	groups = firstGroups(s.view.Image(), groups[:named], s.view.MemoryLimit()/memoryPerGroupPartition)
+	for i, topics := range s.Lags.Groups(ctx, groups) {
 		for topic, partitions := range topics {
 			_, known := sum(partitions)
 			for _, p := range partitions {

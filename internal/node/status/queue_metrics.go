@@ -21,41 +21,32 @@ var (
 // queueSeries is the number of series for each topic of a share group.
 const queueSeries = 5
 
-// queueMetrics computes what share groups have in flight when Prometheus asks for it.
-type queueMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
-	descs <- shareUnfinished
-	descs <- shareOldest
-}
-
-// Collect implements prometheus.Collector. What is beyond ottla.metrics.max.series is reported as
-// one group.
-func (m queueMetrics) Collect(metrics chan<- prometheus.Metric) {
+// collectQueues computes what share groups have in flight. What is beyond ottla.metrics.max.series
+// is reported as one group.
+func (s source) collectQueues(metrics chan<- prometheus.Metric) {
 	type labels struct{ group, topic string }
-	all, sums := m.Queues.Statuses(), map[labels]queue.PartitionStatus{}
+	all, sums := s.Queues.Statuses(), map[labels]queue.PartitionStatus{}
 	slices.SortFunc(all, func(a, b queue.PartitionStatus) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 	})
-	room := m.view.Config().Int("ottla.metrics.max.series") / queueSeries
-	for _, s := range all {
-		l := labels{s.Group, s.Topic}
-		if _, named := sums[l]; !named && (len(sums) >= room || !utf8.ValidString(s.Group)) {
+	room := s.view.Config().Int("ottla.metrics.max.series") / queueSeries
+	for _, status := range all {
+		l := labels{status.Group, status.Topic}
+		if _, named := sums[l]; !named && (len(sums) >= room || !utf8.ValidString(status.Group)) {
 			l = labels{other, other}
 		}
 		sum := sums[l]
-		sum.Acquired += s.Acquired
-		sum.Available += s.Available
-		sum.Delayed += s.Delayed
-		sum.Archiving += s.Archiving
-		sum.Oldest = max(sum.Oldest, s.Oldest)
+		sum.Acquired += status.Acquired
+		sum.Available += status.Available
+		sum.Delayed += status.Delayed
+		sum.Archiving += status.Archiving
+		sum.Oldest = max(sum.Oldest, status.Oldest)
 		sums[l] = sum
 	}
-	for l, s := range sums {
-		for state, n := range map[string]int64{"acquired": s.Acquired, "available": s.Available, "delayed": s.Delayed, "archiving": s.Archiving} {
+	for l, status := range sums {
+		for state, n := range map[string]int64{"acquired": status.Acquired, "available": status.Available, "delayed": status.Delayed, "archiving": status.Archiving} {
 			metrics <- prometheus.MustNewConstMetric(shareUnfinished, prometheus.GaugeValue, float64(n), l.group, l.topic, state)
 		}
-		metrics <- prometheus.MustNewConstMetric(shareOldest, prometheus.GaugeValue, s.Oldest.Seconds(), l.group, l.topic)
+		metrics <- prometheus.MustNewConstMetric(shareOldest, prometheus.GaugeValue, status.Oldest.Seconds(), l.group, l.topic)
 	}
 }

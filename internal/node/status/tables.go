@@ -55,30 +55,20 @@ func tableDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, append([]string{"table"}, labels...), nil)
 }
 
-// tableMetrics computes the series of each table when Prometheus asks for them.
-type tableMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (tableMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{tableLagRecords, tableLagSeconds, tableRows, tableFiles, tableBytes, tableStored, tableUndecoded, tableExtra, tablePaused} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector. It leaves out what the writer does not know yet.
-func (m tableMetrics) Collect(metrics chan<- prometheus.Metric) {
-	for _, t := range m.Tables.Written() {
-		name, s := t.Table.Spec.Name, t.Status
+// collectTables computes the series of each table. It leaves out what the writer does not know yet.
+func (s source) collectTables(metrics chan<- prometheus.Metric) {
+	for _, t := range s.Tables.Written() {
+		name, status := t.Table.Spec.Name, t.Status
 		for d, value := range map[*prometheus.Desc]float64{
-			tableLagRecords: float64(s.LagRecords), tableLagSeconds: float64(s.LagMs) / 1000,
-			tableRows: float64(s.Rows), tableFiles: float64(s.Files), tableBytes: float64(s.Bytes),
+			tableLagRecords: float64(status.LagRecords), tableLagSeconds: float64(status.LagMs) / 1000,
+			tableRows: float64(status.Rows), tableFiles: float64(status.Files), tableBytes: float64(status.Bytes),
 		} {
 			if value >= 0 {
 				metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, name)
 			}
 		}
-		if s.StoredBytes > 0 { // The writer has surveyed the table.
-			for d, value := range map[*prometheus.Desc]int64{tableStored: s.StoredBytes, tableUndecoded: s.Undecoded, tableExtra: s.Extra} {
+		if status.StoredBytes > 0 { // The writer has surveyed the table.
+			for d, value := range map[*prometheus.Desc]int64{tableStored: status.StoredBytes, tableUndecoded: status.Undecoded, tableExtra: status.Extra} {
 				metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), name)
 			}
 		}

@@ -6,15 +6,9 @@ var topicSize = prometheus.NewDesc("ottla_topic_size_bytes",
 	"Bytes of a topic's record batches, by where they are: local is what replicas have in this node's log directories, remote what tiered storage has of partitions led here.",
 	[]string{"topic", "tier"}, nil)
 
-// topicMetrics computes the sizes of topics when Prometheus asks for them.
-type topicMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (topicMetrics) Describe(descs chan<- *prometheus.Desc) { descs <- topicSize }
-
-// Collect implements prometheus.Collector.
-func (m topicMetrics) Collect(metrics chan<- prometheus.Metric) {
-	for tier, sizes := range m.storedBytes(m.Replicas.MetricLabel) {
+// collectTopics computes the sizes of topics.
+func (s source) collectTopics(metrics chan<- prometheus.Metric) {
+	for tier, sizes := range s.storedBytes(s.Replicas.MetricLabel) {
 		for topic, size := range sizes {
 			metrics <- prometheus.MustNewConstMetric(topicSize, prometheus.GaugeValue, float64(size), topic, tier)
 		}

@@ -18,28 +18,18 @@ var (
 			"resume if this broker took over the writing of their markers from another.", []string{"by"}, nil)
 )
 
-// transactionMetrics computes the metrics of transactions when Prometheus asks for them.
-type transactionMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (transactionMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{txnOpen, txnEnding, txnOldest, txnEnded} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m transactionMetrics) Collect(metrics chan<- prometheus.Metric) {
+// collectTransactions computes the metrics of transactions.
+func (s source) collectTransactions(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), groupsWait)
 	defer cancel()
-	s, oldest := m.Transactions.Survey(ctx), 0.0
-	if s.OldestMs > 0 {
-		oldest = max(time.Since(time.UnixMilli(s.OldestMs)).Seconds(), 0)
+	status, oldest := s.Transactions.Survey(ctx), 0.0
+	if status.OldestMs > 0 {
+		oldest = max(time.Since(time.UnixMilli(status.OldestMs)).Seconds(), 0)
 	}
-	metrics <- prometheus.MustNewConstMetric(txnOpen, prometheus.GaugeValue, float64(s.Open))
-	metrics <- prometheus.MustNewConstMetric(txnEnding, prometheus.GaugeValue, float64(s.Ending))
+	metrics <- prometheus.MustNewConstMetric(txnOpen, prometheus.GaugeValue, float64(status.Open))
+	metrics <- prometheus.MustNewConstMetric(txnEnding, prometheus.GaugeValue, float64(status.Ending))
 	metrics <- prometheus.MustNewConstMetric(txnOldest, prometheus.GaugeValue, oldest)
-	for by, n := range m.Transactions.Ended() {
+	for by, n := range s.Transactions.Ended() {
 		metrics <- prometheus.MustNewConstMetric(txnEnded, prometheus.CounterValue, float64(n), by)
 	}
 }

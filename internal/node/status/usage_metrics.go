@@ -33,31 +33,20 @@ var (
 		"ottla_topic_size_bytes for the 100 largest prefixes of topic names. The rest are summed as (other).", []string{"prefix", "tier"}, nil)
 )
 
-// usageMetrics reads the broker's [usage.Recorder] when Prometheus asks.
-type usageMetrics struct{ source }
-
-// Describe implements prometheus.Collector.
-func (usageMetrics) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{userLoad.requests, userLoad.bytes, userLoad.throttled,
-		clientLoad.requests, clientLoad.bytes, clientLoad.throttled, fetchedByRack, storedByPrefix} {
-		descs <- d
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (m usageMetrics) Collect(metrics chan<- prometheus.Metric) {
-	s := m.Usage.Snapshot()
-	for _, e := range s.Users[:min(len(s.Users), maxUsageSeries)] {
+// collectUsage reads the broker's [usage.Recorder].
+func (s source) collectUsage(metrics chan<- prometheus.Metric) {
+	load := s.Usage.Snapshot()
+	for _, e := range load.Users[:min(len(load.Users), maxUsageSeries)] {
 		userLoad.collect(metrics, e.Total, e.User)
 	}
-	for _, e := range s.Clients[:min(len(s.Clients), maxUsageSeries)] {
+	for _, e := range load.Clients[:min(len(load.Clients), maxUsageSeries)] {
 		clientLoad.collect(metrics, e.Total, e.User, e.ID)
 	}
 	for at, name := range []string{usage.UnknownRack: "unknown", usage.SameRack: "same", usage.OtherRack: "other"} {
-		metrics <- prometheus.MustNewConstMetric(fetchedByRack, prometheus.CounterValue, float64(s.All.Total.Fetched[at]), "consumer", name)
-		metrics <- prometheus.MustNewConstMetric(fetchedByRack, prometheus.CounterValue, float64(s.Followers.Total.Fetched[at]), "follower", name)
+		metrics <- prometheus.MustNewConstMetric(fetchedByRack, prometheus.CounterValue, float64(load.All.Total.Fetched[at]), "consumer", name)
+		metrics <- prometheus.MustNewConstMetric(fetchedByRack, prometheus.CounterValue, float64(load.Followers.Total.Fetched[at]), "follower", name)
 	}
-	for tier, sizes := range m.storedBytes(usage.Prefix) {
+	for tier, sizes := range s.storedBytes(usage.Prefix) {
 		keepLargest(sizes, maxUsageSeries)
 		for prefix, size := range sizes {
 			metrics <- prometheus.MustNewConstMetric(storedByPrefix, prometheus.GaugeValue, float64(size), prefix, tier)

@@ -38,7 +38,7 @@ func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield f
 	ctx, cancel := context.WithTimeout(ctx, groupsWait)
 	defer cancel()
 	groups := slices.DeleteFunc(r.Groups.Survey(ctx), func(g coordinator.GroupStatus) bool { return len(g.Reads) == 0 })
-	groupMetrics{r.source}.addShareOffsets(ctx, groups)
+	r.addShareOffsets(ctx, groups)
 	var lags []map[string][]lag.Partition
 	for batch, ofBatch := range r.lagBatches(ctx, groups) {
 		r.noteDelays(ctx, batch, ofBatch, delays)
