@@ -271,11 +271,8 @@ func (t *turn) deleteMirror(m *metadata.Mirror) error {
 	return nil
 }
 
-// checkBrokerMirrors refuses a broker that would write to mirrored topics.
-func (t *turn) checkBrokerMirrors(id int32, features []metadata.FeatureRange) error {
-	if metadata.RunsOttla(features) {
-		return nil
-	}
+// checkBrokerMirrors refuses a broker of Apache Kafka if there is a mirror.
+func (t *turn) checkBrokerMirrors(id int32) error {
 	for m := range t.image().Mirrors() {
 		return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka, which would accept writes to mirrored topics: "+
 			"promote mirror %s and delete it", id, m.Name)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -127,14 +128,10 @@ func (t *turn) checkRegistration(req *kmsg.BrokerRegistrationRequest) error {
 	if err := t.checkFeatures(ranges); err != nil {
 		return err
 	}
-	if err := t.checkRemoteCompaction(req.BrokerID, ranges); err != nil {
-		return err
-	}
-	if err := t.checkBrokerValidates(req.BrokerID, ranges); err != nil {
-		return err
-	}
-	if err := t.checkBrokerMirrors(req.BrokerID, ranges); err != nil {
-		return err
+	if id := req.BrokerID; !metadata.RunsOttla(ranges) {
+		if err := cmp.Or(t.checkRemoteCompaction(id), t.checkBrokerValidates(id), t.checkBrokerMirrors(id)); err != nil {
+			return err
+		}
 	}
 	return t.checkLogDirs(req)
 }

@@ -20,21 +20,16 @@ func (t *turn) checkTopicConfig(c *config.Config, settings map[string]string) er
 	if err := t.checkValidationSupported(settings); err != nil || !c.CompactsRemote(settings) {
 		return err
 	}
-	for b := range t.image().Brokers() {
-		if !metadata.RunsOttla(b.Features) {
-			return refuse(kerr.InvalidConfig, "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list, "+
-				"as long as brokers of Apache Kafka are registered, such as %d.", b.ID)
-		}
+	if ids := t.image().ApacheBrokers(); len(ids) > 0 {
+		return refuse(kerr.InvalidConfig, "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list, "+
+			"as long as brokers of Apache Kafka are registered, such as %d.", ids[0])
 	}
 	return nil
 }
 
-// checkRemoteCompaction refuses a broker that does not know what compacted topics have in remote
+// checkRemoteCompaction refuses a broker of Apache Kafka if compacted topics have data in remote
 // storage.
-func (t *turn) checkRemoteCompaction(id int32, features []metadata.FeatureRange) error {
-	if metadata.RunsOttla(features) {
-		return nil
-	}
+func (t *turn) checkRemoteCompaction(id int32) error {
 	for topic := range t.image().Topics() {
 		if t.config.CompactsRemote(t.image().Config(metadata.TopicResource(topic.Name))) {
 			return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka, which would lose what compacted topics have in remote storage: "+

@@ -13,23 +13,15 @@ import (
 
 // checkValidationSupported refuses settings with schema validation unless all brokers enforce it.
 func (t *turn) checkValidationSupported(settings map[string]string) error {
-	if !config.ValidatesSchemas(settings) {
-		return nil
-	}
-	for b := range t.image().Brokers() {
-		if !metadata.RunsOttla(b.Features) {
-			return refuse(kerr.InvalidConfig, "Schema validation needs all brokers to support it, but broker %d runs Apache Kafka. "+
-				"Replace it, or unregister it if it is gone.", b.ID)
-		}
+	if ids := t.image().ApacheBrokers(); len(ids) > 0 && config.ValidatesSchemas(settings) {
+		return refuse(kerr.InvalidConfig, "Schema validation needs all brokers to support it, but broker %d runs Apache Kafka. "+
+			"Replace it, or unregister it if it is gone.", ids[0])
 	}
 	return nil
 }
 
-// checkBrokerValidates refuses a broker that would not enforce a topic's schema validation.
-func (t *turn) checkBrokerValidates(id int32, features []metadata.FeatureRange) error {
-	if metadata.RunsOttla(features) {
-		return nil
-	}
+// checkBrokerValidates refuses a broker of Apache Kafka if a topic has schema validation.
+func (t *turn) checkBrokerValidates(id int32) error {
 	for topic := range t.image().Topics() {
 		if config.ValidatesSchemas(t.image().Config(metadata.TopicResource(topic.Name))) {
 			return refuse(kerr.UnsupportedVersion, "broker %d runs Apache Kafka, which would accept unchecked records: "+

@@ -40,9 +40,10 @@ type Image struct {
 	// not metadata records.
 	KRaftVersion int16
 
-	ottlaVersion              protocol.OttlaVersion // finalized
-	allOttla, hasApacheBroker bool                  // see classifyNodes
-	minISRChosen              bool                  // see MinISRChosenRecord
+	ottlaVersion  protocol.OttlaVersion // finalized
+	allOttla      bool                  // see classifyNodes
+	apacheBrokers []int32               // likewise
+	minISRChosen  bool                  // see MinISRChosenRecord
 
 	features    persistent.SortedMap[string, int16]
 	brokers     persistent.SortedMap[int32, *Broker]

@@ -31,51 +31,43 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 // owner, or a record of replication.go.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
-	if name, ok := strings.CutPrefix(r.Name, mirrorPrefix); ok && resource == levelResource {
-		return d.setMirror(name, r.Value)
-	}
-	if key, ok := strings.CutPrefix(r.Name, mirroredPrefix); ok && resource == levelResource {
-		return d.setMirrored(key, r.Value)
-	}
-	if name, ok := strings.CutPrefix(r.Name, tablePrefix); ok && resource == levelResource {
-		return d.setTable(name, r.Value)
-	}
-	if key, ok := strings.CutPrefix(r.Name, holdPrefix); ok && resource == levelResource {
-		return d.setHold(key, r.Value)
-	}
-	if key, ok := strings.CutPrefix(r.Name, lineagePrefix); ok && resource == levelResource {
-		return d.setLineage(key, r.Value)
-	}
-	if id, ok := strings.CutPrefix(r.Name, tokenGroupsPrefix); ok && resource == levelResource {
-		return d.setTokenGroups(id, r.Value)
-	}
-	if id, ok := strings.CutPrefix(r.Name, endedSessionPrefix); ok && resource == levelResource {
-		return d.setEndedSession(id, r.Value)
-	}
-	if r.Name == foreignRecordsKey && resource == levelResource {
-		d.next.foreignRecords, d.others = r.Value != nil, true
-		return nil
-	}
-	if key, ok := strings.CutPrefix(r.Name, ownerPrefix); ok && resource == levelResource {
-		d.replayOwner(key, r.Value)
-		return nil
-	}
-	if id, ok := strings.CutPrefix(r.Name, growingPrefix); ok && resource == levelResource {
-		return d.setGrowing(id, r.Value)
-	}
-	if r.Name == minISRChosenKey && resource == levelResource {
-		d.next.minISRChosen, d.others = r.Value != nil, true
-		return nil
-	}
-	if resource != levelResource || r.Name != protocol.FeatureOttla {
+	if resource != levelResource {
 		d.setConfig(resource, r.Name, r.Value)
 		return nil
 	}
-	var level int64
-	if r.Value != nil {
-		level, err = strconv.ParseInt(*r.Value, 10, 16)
+	end := strings.IndexByte(r.Name, '/') + 1 // each prefix ends with its only slash
+	switch prefix, key := r.Name[:end], r.Name[end:]; {
+	case prefix == mirrorPrefix:
+		return d.setMirror(key, r.Value)
+	case prefix == mirroredPrefix:
+		return d.setMirrored(key, r.Value)
+	case prefix == tablePrefix:
+		return d.setTable(key, r.Value)
+	case prefix == holdPrefix:
+		return d.setHold(key, r.Value)
+	case prefix == lineagePrefix:
+		return d.setLineage(key, r.Value)
+	case prefix == tokenGroupsPrefix:
+		return d.setTokenGroups(key, r.Value)
+	case prefix == endedSessionPrefix:
+		return d.setEndedSession(key, r.Value)
+	case prefix == growingPrefix:
+		return d.setGrowing(key, r.Value)
+	case prefix == ownerPrefix:
+		d.replayOwner(key, r.Value)
+	case r.Name == foreignRecordsKey:
+		d.next.foreignRecords, d.others = r.Value != nil, true
+	case r.Name == minISRChosenKey:
+		d.next.minISRChosen, d.others = r.Value != nil, true
+	case r.Name == protocol.FeatureOttla:
+		var level int64
+		if r.Value != nil {
+			level, err = strconv.ParseInt(*r.Value, 10, 16)
+		}
+		d.next.ottlaVersion, d.others = protocol.OttlaVersion(level), true
+	default:
+		d.setConfig(resource, r.Name, r.Value)
 	}
-	d.next.ottlaVersion, d.others = protocol.OttlaVersion(level), true
 	return err
 }
 
@@ -109,13 +101,19 @@ func (img *Image) WhyNotAllOttla(subject string) string {
 }
 
 // HasApacheBroker reports whether a registered broker runs Apache Kafka.
-func (img *Image) HasApacheBroker() bool { return img.hasApacheBroker }
+func (img *Image) HasApacheBroker() bool { return len(img.apacheBrokers) > 0 }
 
-// classifyNodes computes AllOttla and HasApacheBroker.
+// ApacheBrokers returns the ids of the registered brokers that run Apache Kafka. The slice is
+// shared.
+func (img *Image) ApacheBrokers() []int32 { return img.apacheBrokers }
+
+// classifyNodes computes AllOttla and ApacheBrokers.
 func (img *Image) classifyNodes() {
-	img.allOttla, img.hasApacheBroker = img.ottlaVersion > 0 && len(img.ApacheNodes()) == 0, false
+	img.allOttla, img.apacheBrokers = img.ottlaVersion > 0 && len(img.ApacheNodes()) == 0, nil
 	for b := range img.Brokers() {
-		img.hasApacheBroker = img.hasApacheBroker || !RunsOttla(b.Features)
+		if !RunsOttla(b.Features) {
+			img.apacheBrokers = append(img.apacheBrokers, b.ID)
+		}
 	}
 }
 

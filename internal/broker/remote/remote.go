@@ -181,14 +181,7 @@ func (s *Storage) ownClient() []kgo.Opt {
 // BrokersWithoutFencing returns the ids of the registered brokers that know neither fencing nor the
 // grace time: those of Apache Kafka. They ignore the records for these, so no level of
 // ottla.version has to be finalized.
-func (s *Storage) BrokersWithoutFencing() (ids []int32) {
-	for b := range s.view.Image().Brokers() {
-		if !metadata.RunsOttla(b.Features) {
-			ids = append(ids, b.ID)
-		}
-	}
-	return ids
-}
+func (s *Storage) BrokersWithoutFencing() []int32 { return s.view.Image().ApacheBrokers() }
 
 func (s *Storage) grace() time.Duration {
 	return s.view.Config().Duration("ottla.remote.delete.delay.ms")
