@@ -30,7 +30,7 @@ type authenticator interface {
 func newAuthenticator(c RESTConfig) authenticator {
 	switch {
 	case c.SigV4Region != "":
-		return &sigV4{region: c.SigV4Region, service: c.SigV4Service, configured: c.AWSCredentials}
+		return &sigV4{region: c.SigV4Region, service: c.SigV4Service}
 	case c.ClientID != "":
 		return &clientCredentials{http: c.HTTP, grant: clientcredentials.Config{
 			ClientID: c.ClientID, ClientSecret: c.ClientSecret, TokenURL: c.TokenURL, Scopes: strings.Fields(c.Scope),
@@ -95,7 +95,6 @@ func (c *clientCredentials) rejected(status int) bool {
 
 type sigV4 struct {
 	region, service string
-	configured      aws.CredentialsProvider // nil means that of the environment
 	environment     atomic.Pointer[awsconfig.Config]
 }
 
@@ -110,9 +109,6 @@ func (s *sigV4) authenticate(req *http.Request, payload []byte) error {
 }
 
 func (s *sigV4) retrieve(ctx context.Context) (aws.Credentials, error) {
-	if s.configured != nil {
-		return s.configured.Retrieve(ctx)
-	}
 	if config := s.environment.Load(); config != nil {
 		return config.Credentials.Retrieve(ctx)
 	}

@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-
 	"ottla/internal/table/format"
 )
 
@@ -34,9 +32,8 @@ type RESTConfig struct {
 	Token string // a fixed bearer token
 	// These are for OAuth2's client credentials grant. An empty TokenURL means the catalog's own.
 	ClientID, ClientSecret, TokenURL, Scope string
-	// With these, requests are signed with AWS Signature Version 4.
+	// With these, requests are signed with AWS Signature Version 4 and the environment's keys.
 	SigV4Region, SigV4Service string
-	AWSCredentials            aws.CredentialsProvider // nil means those of the environment
 }
 
 // REST is the client of an external catalog. It caches the catalog's configuration and the access

@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
-
 	"ottla/internal/table/format"
 )
 
@@ -132,8 +130,11 @@ func TestOAuth2(t *testing.T) {
 }
 
 func TestSigV4(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	t.Setenv("AWS_SESSION_TOKEN", "session")
 	synctest.Test(t, func(t *testing.T) {
-		config := RESTConfig{SigV4Region: "eu-west-1", SigV4Service: "glue", AWSCredentials: credentials.NewStaticCredentialsProvider("key", "secret", "session")}
+		config := RESTConfig{SigV4Region: "eu-west-1", SigV4Service: "glue"}
 		must(connect(config, func(w http.ResponseWriter, r *http.Request) {
 			scope, _, _ := strings.Cut(r.Header.Get("Authorization"), ",")
 			equal(t, scope, "AWS4-HMAC-SHA256 Credential=key/20000101/eu-west-1/glue/aws4_request")

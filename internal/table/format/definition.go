@@ -29,9 +29,6 @@ type Definition struct {
 	// DayColumn names the top-level timestamp whose day partitions the table. If it is empty, the
 	// table is unpartitioned.
 	DayColumn string
-	// Key optionally names the top-level identifier fields. Iceberg demands that they are
-	// required, and neither nested nor floating-point.
-	Key []string
 	// Location is the table's URL. If it is empty, the catalog chooses one.
 	Location   string
 	Properties map[string]string
@@ -41,15 +38,7 @@ type Definition struct {
 func New(d Definition, now time.Time) (*Metadata, error) {
 	var lastID int
 	t := withFreshIDs(d.Schema, &lastID)
-	var key []int
-	for _, name := range d.Key {
-		i := t.Index(name)
-		if i < 0 {
-			return nil, fmt.Errorf("the key column %q is not in the schema", name)
-		}
-		key = append(key, t.Fields[i].ID)
-	}
-	schema, err := newSchema(t, key)
+	schema, err := newSchema(t, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{ctx: t.Context(), store: &countingStore{Store: objstore.NewDirectory(vfs.NewMem(), "/s")}}
 	f.dir = datafile.Dir{Location: "s3://b/t", Store: f.store, Prefix: "t"}
-	f.Metadata = must(New(Definition{Location: f.dir.Location, DayColumn: "at", Key: []string{"id"}, Schema: typed.Type{Kind: typed.Struct, Fields: []typed.Field{
+	f.Metadata = must(New(Definition{Location: f.dir.Location, DayColumn: "at", Schema: typed.Type{Kind: typed.Struct, Fields: []typed.Field{
 		{Name: "id", Required: true, Type: typed.Type{Kind: typed.Int}},
 		{Name: "at", Type: typed.Type{Kind: typed.TimestampTZ}},
 	}}}, time.Now()))
@@ -222,16 +222,17 @@ func TestSchemaEvolves(t *testing.T) {
 		equal(t, primitives[kind].String(), kind.String())
 		added.Fields = append(added.Fields, typed.Field{Name: kind.String(), Type: typed.Type{Kind: kind}})
 	}
-	if _, err := f.prepare(Change{Schema: added, Key: []int{}}); err == nil {
+	if _, err := f.prepare(Change{Schema: added}); err == nil {
 		t.Fatal("accepted fields without ids")
 	}
+	f.currentSchema().IdentifierFieldIDs = []int{1} // as another engine may
 	last := f.LastColumnID
 	schema.Fields[0].Type.Kind = typed.Long
 	schema.Fields = append(schema.Fields, withFreshIDs(added, &last).Fields...)
 	f.commit(Change{Schema: schema})
 	equal(t, must(f.Schema()), schema)
 	equal(t, []int{f.LastColumnID, f.CurrentSchemaID, *f.Current().SchemaID}, []int{last, 1, 1})
-	equal(t, f.Key(), []int{1})
+	equal(t, f.currentSchema().IdentifierFieldIDs, []int{1})
 	equal(t, must(f.DayColumn()), "at")
 }
 
@@ -361,8 +362,8 @@ func TestCommitJSON(t *testing.T) {
 func TestPublicationNamesItsSchema(t *testing.T) {
 	f := newFixture(t)
 	schema := typed.Type{Kind: typed.Struct, Fields: []typed.Field{{ID: 3, Name: "n", Type: typed.Type{Kind: typed.Int}}}}
-	f.commit(Change{Stage: must(f.EmptyStage(schema)), Schema: schema, Key: []int{}, Progress: "1"})
-	c := must(f.prepare(Change{Stage: must(f.Stage()), Publish: true, Schema: schema, Key: []int{}, Progress: "2"}))
+	f.commit(Change{Stage: must(f.EmptyStage(schema)), Schema: schema, Progress: "1"})
+	c := must(f.prepare(Change{Stage: must(f.Stage()), Publish: true, Schema: schema, Progress: "2"}))
 	if text := string(must(json.Marshal(c))); !strings.Contains(text, `"updates":[{"action":"set-current-schema","schema-id":1}`) {
 		t.Errorf("the commit is %s", text)
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -28,13 +27,9 @@ type Change struct {
 	// Schema is the schema of Added, which becomes the current one. New fields have ids above
 	// [Metadata.LastColumnID]. The zero Type keeps the schema.
 	Schema typed.Type
-	// Key has the ids of Schema's identifier fields: see [Definition.Key]. Nil keeps them.
-	Key []int
 	// Progress is the writer's position after the change, as UTF-8 text. Each snapshot has a copy,
 	// so it should be short. If it is empty, the position stays.
 	Progress string
-	// Properties are set on the table.
-	Properties map[string]string
 	// Expire has the ids of snapshots to remove in the same commit.
 	Expire []int64
 	// Stage, if set, is the result of [Metadata.Stage] that the change applies to. The stage moves,
@@ -64,7 +59,7 @@ func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (C
 	}
 	schema := base.currentSchema()
 	if c.Schema.Kind != 0 {
-		if schema, err = base.schemaFor(c.Schema, c.Key); err != nil {
+		if schema, err = base.schemaFor(c.Schema); err != nil {
 			return Commit{}, err
 		}
 	}
@@ -86,7 +81,6 @@ func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (C
 	commit.main = base.Refs[Main] // with its retention settings
 	commit.main.SnapshotID, commit.main.Type = s.ID, Branch
 	commit.properties[progressKey], commit.properties[sequenceKey] = c.Progress, decimal(s.SequenceNumber)
-	maps.Copy(commit.properties, c.Properties)
 	return commit, nil
 }
 

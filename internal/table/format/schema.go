@@ -30,9 +30,6 @@ func (m *Metadata) Schema() (typed.Type, error) {
 	return fromIceberg(new(m.currentSchema().AsStruct()))
 }
 
-// Key returns the ids of the identifier fields, in no particular order.
-func (m *Metadata) Key() []int { return slices.Clone(m.currentSchema().IdentifierFieldIDs) }
-
 func (m *Metadata) currentSchema() *iceberg.Schema {
 	for _, s := range m.Schemas {
 		if s.ID == m.CurrentSchemaID {
@@ -53,12 +50,9 @@ func (m *Metadata) withSchemaOf(s *Snapshot) (_ *Metadata, ok bool) {
 }
 
 // schemaFor returns t as a schema, with the id that a catalog will give it: that of an equal
-// schema, or the next one. A nil key keeps the identifier fields.
-func (m *Metadata) schemaFor(t typed.Type, key []int) (*iceberg.Schema, error) {
-	if key == nil {
-		key = m.Key()
-	}
-	schema, err := newSchema(t, key)
+// schema, or the next one. It keeps the identifier fields, which only other engines set.
+func (m *Metadata) schemaFor(t typed.Type) (*iceberg.Schema, error) {
+	schema, err := newSchema(t, slices.Clone(m.currentSchema().IdentifierFieldIDs))
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,8 @@ func TestSweepDeletesOnlyOwnOldOrphans(t *testing.T) {
 		f.put(restored[0].Location)
 		f.newFiles()
 		time.Sleep(grace / 2)
-		f.commit(format.Change{Properties: map[string]string{gcEnabledKey: "false"}})
+		f.commit(format.Change{})
+		f.m.Properties[gcEnabledKey] = "false"
 		equal(t, must(f.sweep(f.m)), []string{})
 		delete(f.m.Properties, gcEnabledKey)
 		equal(t, must(f.sweep(f.m)), orphans)
