@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/lists"
 	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -123,17 +124,10 @@ func (v listenerView) page(ctx context.Context, t *metadata.Topic, start int32, 
 		rp.ErrorCode = v.leaderError(p)
 		rp.Partition, rp.LeaderID, rp.LeaderEpoch = id, p.Leader, p.LeaderEpoch
 		rp.Replicas, rp.ISR, rp.OfflineReplicas = p.Replicas, p.ISR, v.offline(p)
-		rp.EligibleLeaderReplicas, rp.LastKnownELR = orEmpty(p.ELR), orEmpty(p.LastKnownELR)
+		rp.EligibleLeaderReplicas, rp.LastKnownELR = lists.NonNil(p.ELR), lists.NonNil(p.LastKnownELR)
 		out.Partitions = append(out.Partitions, rp)
 	}
 	return out, -1
-}
-
-func orEmpty(ids []int32) []int32 {
-	if ids == nil {
-		return []int32{}
-	}
-	return ids
 }
 
 func cursor(topic string, partition int32) *kmsg.DescribeTopicPartitionsResponseNextCursor {

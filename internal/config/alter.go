@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/lists"
 )
 
 // An AlterError is the answer to a client whose change was refused. Code and
@@ -134,7 +136,7 @@ func (c *Config) ValidateGroup(overrides map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if tags := splitList(overrides["streams.rack.aware.assignment.tags"]); len(withoutRepeats(tags)) < len(tags) {
+	if tags := splitList(overrides["streams.rack.aware.assignment.tags"]); len(lists.Distinct(tags)) < len(tags) {
 		return alterError(kerr.InvalidConfig, "streams.rack.aware.assignment.tags must not contain duplicate tag keys.")
 	}
 	if err := c.withinGroupLimits(values); err != nil {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/lists"
 )
 
 func isTLS(key string) bool { return strings.HasPrefix(key, "ssl.") }
@@ -28,7 +30,7 @@ func (c *Config) TLSListeners() (out []TLSListener) {
 	for _, l := range c.Listeners() {
 		names = append(names, l.Name)
 	}
-	for _, name := range withoutRepeats(names) {
+	for _, name := range lists.Distinct(names) {
 		if !strings.HasSuffix(c.SecurityProtocol(name), "SSL") {
 			continue
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/lists"
 )
 
 // A value is a parsed value. The key's type decides which field has it. text is always
@@ -152,7 +154,7 @@ func (k *Key) parseType(text string) (value, error) {
 	case List:
 		v.list = splitList(text)
 		if _, ok := k.Rule.(items); ok {
-			v.list = withoutRepeats(v.list)
+			v.list = lists.Distinct(v.list)
 		}
 		v.text = strings.Join(v.list, ",")
 	}
@@ -185,18 +187,6 @@ func splitList(text string) []string {
 		}
 	}
 	return list
-}
-
-func withoutRepeats(list []string) []string {
-	var out []string
-	seen := make(map[string]bool, len(list))
-	for _, item := range list {
-		if !seen[item] {
-			seen[item] = true
-			out = append(out, item)
-		}
-	}
-	return out
 }
 
 // parseJavaDouble accepts what Double.parseDouble accepts, except hexadecimal numbers.

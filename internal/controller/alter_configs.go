@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/lists"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
@@ -151,7 +152,7 @@ func (t *turn) applyOp(key resourceKey, next map[string]string, c *kmsg.Incremen
 		word := map[bool]string{true: "APPEND", false: "SUBTRACT"}[adds]
 		return refuse(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.", word, c.Name)
 	}
-	list, items := splitList(t.listValue(key, next, c.Name)), splitList(*c.Value)
+	list, items := lists.Split(t.listValue(key, next, c.Name)), lists.Split(*c.Value)
 	named := make(map[string]bool, len(items)) // either list may be long
 	for _, item := range items {
 		named[item] = true
@@ -188,16 +189,6 @@ func (t *turn) listValue(key resourceKey, next map[string]string, name string) s
 		}
 	}
 	return ""
-}
-
-func splitList(s string) []string {
-	var out []string
-	for item := range strings.SplitSeq(s, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			out = append(out, item)
-		}
-	}
-	return out
 }
 
 func resource(key resourceKey) metadata.Resource {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/lists"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
@@ -52,7 +53,7 @@ func (t *turn) alterISR(req *kmsg.AlterPartitionRequest, rt *kmsg.AlterPartition
 		// The leader now drops the proposal. If an earlier copy of it is still on its way, it must
 		// not succeed later. The new partition epoch prevents that.
 		r := records.NewPartitionChangeRecord()
-		r.TopicID, r.PartitionID, r.ISR = rt.TopicID, rp.Partition, notNil(p.ISR)
+		r.TopicID, r.PartitionID, r.ISR = rt.TopicID, rp.Partition, lists.NonNil(p.ISR)
 		t.emit(r)
 		return err
 	}

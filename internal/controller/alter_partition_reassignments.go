@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/lists"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -157,7 +158,7 @@ func listReassignments(resp *kmsg.ListPartitionReassignmentsResponse, topic *met
 			continue
 		}
 		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		rp.Partition, rp.Replicas, rp.AddingReplicas, rp.RemovingReplicas = id, p.Replicas, notNil(p.Adding), notNil(p.Removing)
+		rp.Partition, rp.Replicas, rp.AddingReplicas, rp.RemovingReplicas = id, p.Replicas, lists.NonNil(p.Adding), lists.NonNil(p.Removing)
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	if len(rt.Partitions) > 0 {

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"ottla/internal/base/lists"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -104,7 +105,7 @@ func (c *change) record() *records.PartitionChangeRecord {
 		c.isr = []int32{c.replicas[0]}
 	}
 	if (len(c.isr) > 0 || c.useELR) && !slices.Equal(c.isr, c.was.ISR) {
-		r.ISR = notNil(c.isr)
+		r.ISR = lists.NonNil(c.isr)
 	}
 	r.Replicas = changed(c.replicas, c.was.Replicas)
 	r.AddingReplicas = changed(c.adding, c.was.Adding)
@@ -135,19 +136,12 @@ func isNoOp(r *records.PartitionChangeRecord) bool {
 		r.LeaderRecoveryState == int8(metadata.RecoveryUnchanged) && r.Directories == nil && r.EligibleLeaderReplicas == nil && r.LastKnownELR == nil
 }
 
-func notNil(ids []int32) []int32 {
-	if ids == nil {
-		return []int32{}
-	}
-	return ids
-}
-
 // changed returns now, or nil if it equals before, as a record wants it.
 func changed(now, before []int32) []int32 {
 	if slices.Equal(now, before) {
 		return nil
 	}
-	return notNil(now)
+	return lists.NonNil(now)
 }
 
 // completeReassignment ends a reassignment if all new replicas have caught up. If there are to be

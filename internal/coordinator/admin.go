@@ -1,12 +1,11 @@
 package coordinator
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/lists"
 )
 
 // listGroups asks all partitions. A client that may describe the cluster sees all groups, another
@@ -68,7 +67,7 @@ func (r *request) describeGroups(req *kmsg.DescribeGroupsRequest, done func(kmsg
 // deleteGroups asks the partitions of the groups.
 func (r *request) deleteGroups(req *kmsg.DeleteGroupsRequest, done func(kmsg.Response)) {
 	deleted := map[string]kmsg.DeleteGroupsResponseGroup{}
-	groups := distinct(req.Groups)
+	groups := lists.Distinct(req.Groups)
 	ask := func(names []string) kmsg.Request {
 		return &kmsg.DeleteGroupsRequest{Version: req.Version, Groups: names}
 	}
@@ -88,16 +87,6 @@ func (r *request) deleteGroups(req *kmsg.DeleteGroupsRequest, done func(kmsg.Res
 			resp.Groups = append(resp.Groups, d)
 		}
 		done(resp)
-	})
-}
-
-// distinct drops names that are repeated.
-func distinct(names []string) []string {
-	seen := make(map[string]bool, len(names))
-	return slices.DeleteFunc(slices.Clone(names), func(n string) bool {
-		again := seen[n]
-		seen[n] = true
-		return again
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/base/uuid"
 	"ottla/internal/clientconfig"
 	"ottla/internal/metadata"
@@ -260,17 +261,13 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 		protocol.AskUndeletable(req)
 		protocol.AskUpstream(req)
 	}
-	type key struct {
-		topic     string
-		partition int32
-	}
-	missing := map[key]*sourcePartition{}
+	missing := map[topicpartition.ByName]*sourcePartition{}
 	for name, ids := range topics {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for _, id := range ids {
 			p, rp := &to.topics[name].partitions[id], kmsg.NewListOffsetsRequestTopicPartition()
 			rp.Partition, rp.CurrentLeaderEpoch, rp.Timestamp = id, p.epoch, b.timestamp
-			t.Partitions, missing[key{name, id}] = append(t.Partitions, rp), p
+			t.Partitions, missing[topicpartition.ByName{Topic: name, Partition: id}] = append(t.Partitions, rp), p
 		}
 		req.Topics = append(req.Topics, t)
 	}
@@ -279,14 +276,15 @@ func (s *source) listOffsets(ctx context.Context, to *survey, leader int32, topi
 		err = errors.New("the response lacks the partition")
 		for _, t := range resp.Topics {
 			for _, rp := range t.Partitions {
-				p := missing[key{t.Topic, rp.Partition}]
+				tp := topicpartition.ByName{Topic: t.Topic, Partition: rp.Partition}
+				p := missing[tp]
 				if rp.Offset < 0 && b.timestamp >= 0 { // no record is as young
 					rp.Offset = math.MaxInt64
 				}
 				if p == nil || rp.ErrorCode == 0 && rp.Offset < 0 {
 					continue
 				}
-				delete(missing, key{t.Topic, rp.Partition})
+				delete(missing, tp)
 				if asksStart {
 					p.undeletable = protocol.Undeletable(&rp)
 					p.upstream, p.isCopy = protocol.UpstreamOf(&rp)

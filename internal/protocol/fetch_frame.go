@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -299,7 +300,7 @@ func (f *FetchFrame) appendTags(b []byte) []byte {
 }
 
 func (f *FetchFrame) appendNodes(b []byte) []byte {
-	size := uvarintLen(uint64(len(f.nodes) + 1))
+	size := kbin.UvarintLen(uint32(len(f.nodes) + 1))
 	for i := range f.nodes {
 		size += f.nodes[i].size()
 	}
@@ -323,9 +324,9 @@ func (f *FetchFrame) appendNodes(b []byte) []byte {
 
 // size returns the length of the encoded node in bytes.
 func (n *FetchNode) size() int {
-	size := 4 + uvarintLen(uint64(len(n.Host)+1)) + len(n.Host) + 4 + 1 + 1
+	size := 4 + kbin.UvarintLen(uint32(len(n.Host)+1)) + len(n.Host) + 4 + 1 + 1
 	if n.Rack != nil {
-		size += uvarintLen(uint64(len(*n.Rack)+1)) + len(*n.Rack) - 1
+		size += kbin.UvarintLen(uint32(len(*n.Rack)+1)) + len(*n.Rack) - 1
 	}
 	return size
 }
@@ -371,13 +372,4 @@ func appendString(b []byte, s string, flexible bool) []byte {
 		b = appendInt16(b, int16(len(s)))
 	}
 	return append(b, s...)
-}
-
-// uvarintLen returns the length of n as an unsigned varint, in bytes.
-func uvarintLen(n uint64) int {
-	size := 1
-	for ; n >= 0x80; n >>= 7 {
-		size++
-	}
-	return size
 }

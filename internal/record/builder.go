@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // BatchOptions set the header of a [Builder]'s batch.
@@ -110,9 +112,9 @@ func (b *Builder) compress() {
 }
 
 func appendRecord(dst []byte, timestampDelta, offsetDelta int64, r *Record) []byte {
-	size := 1 + varintSize(timestampDelta) + varintSize(offsetDelta) + bytesSize(r.Key) + bytesSize(r.Value) + varintSize(int64(len(r.Headers)))
+	size := 1 + kbin.VarlongLen(timestampDelta) + kbin.VarlongLen(offsetDelta) + bytesSize(r.Key) + bytesSize(r.Value) + kbin.VarlongLen(int64(len(r.Headers)))
 	for i := range r.Headers {
-		size += varintSize(int64(len(r.Headers[i].Key))) + len(r.Headers[i].Key) + bytesSize(r.Headers[i].Value)
+		size += kbin.VarlongLen(int64(len(r.Headers[i].Key))) + len(r.Headers[i].Key) + bytesSize(r.Headers[i].Value)
 	}
 	dst = binary.AppendVarint(dst, int64(size))
 	dst = append(dst, 0) // attributes
@@ -136,18 +138,9 @@ func appendNullable(dst, b []byte) []byte {
 	return append(binary.AppendVarint(dst, int64(len(b))), b...)
 }
 
-func varintSize(v int64) int {
-	u := uint64(v<<1) ^ uint64(v>>63)
-	n := 1
-	for ; u >= 0x80; u >>= 7 {
-		n++
-	}
-	return n
-}
-
 func bytesSize(b []byte) int {
 	if b == nil {
 		return 1
 	}
-	return varintSize(int64(len(b))) + len(b)
+	return kbin.VarlongLen(int64(len(b))) + len(b)
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"io"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // AppendRemainder appends to dst what compaction leaves of a batch, which must be whole and sound:
@@ -120,7 +122,7 @@ func (m *remainder) begin(dst []byte, end int64) (head []byte, ok bool, err erro
 	m.count++
 	m.max = max(m.max, timestamp)
 	delta = timestamp - m.base
-	dst = binary.AppendVarint(dst, 1+int64(varintSize(delta)+varintSize(offset))+end-m.r.at())
+	dst = binary.AppendVarint(dst, 1+int64(kbin.VarlongLen(delta)+kbin.VarlongLen(offset))+end-m.r.at())
 	dst = append(dst, 0)
 	dst = binary.AppendVarint(dst, delta)
 	return binary.AppendVarint(dst, offset), true, nil

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"strings"
+
+	"ottla/internal/base/lists"
 )
 
 // versions has the names that Java gives to the versions of TLS.
@@ -15,11 +17,11 @@ var versions = map[string]uint16{"TLSv1": tls.VersionTLS10, "TLSv1.1": tls.Versi
 func versionsAndSuites(settings Settings) (c *tls.Config, warnings []string, err error) {
 	c = &tls.Config{}
 	enabled := settings.get("ssl.enabled.protocols", "")
-	if len(list(enabled)) == 0 { // Kafka leaves an empty list to Java, whose default is the same
+	if len(lists.Split(enabled)) == 0 { // Kafka leaves an empty list to Java, whose default is the same
 		enabled = "TLSv1.2,TLSv1.3"
 	}
 	on := map[uint16]bool{}
-	for _, name := range list(enabled) {
+	for _, name := range lists.Split(enabled) {
 		version, known := versions[name]
 		if !known {
 			warnings = append(warnings, "ssl.enabled.protocols: ottla has no "+name)
@@ -34,7 +36,7 @@ func versionsAndSuites(settings Settings) (c *tls.Config, warnings []string, err
 	if len(on) == 0 || int(c.MaxVersion-c.MinVersion) >= len(on) {
 		return nil, nil, fmt.Errorf("ssl.enabled.protocols=%s: choose one or more of TLSv1.2 and TLSv1.3; TLSv1.1 and TLSv1 are possible too, but none between two others may be left out", enabled)
 	}
-	suites := list(settings.get("ssl.cipher.suites", ""))
+	suites := lists.Split(settings.get("ssl.cipher.suites", ""))
 	if len(suites) == 0 {
 		return c, warnings, nil
 	}
@@ -80,14 +82,4 @@ func suitesByName() (known map[string]uint16, of13 map[uint16]bool) {
 		}
 	}
 	return known, of13
-}
-
-// list returns the parts of a list with commas.
-func list(text string) (out []string) {
-	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
 }

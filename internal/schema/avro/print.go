@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/internal/base/lists"
 	"ottla/internal/schema/jsontree"
 )
 
@@ -160,16 +161,8 @@ func (p *printer) aliases(aliases []string, namespace string) {
 	if p.normalize {
 		aliases = slices.Sorted(slices.Values(aliases))
 	}
-	var distinct []string
-	seen := map[string]bool{}
-	for _, alias := range aliases {
-		if !seen[alias] {
-			seen[alias] = true
-			distinct = append(distinct, relativeName(alias, namespace))
-		}
-	}
 	p.key("aliases")
-	printList(p, distinct, p.quote)
+	printList(p, lists.Distinct(aliases), func(alias string) { p.quote(relativeName(alias, namespace)) })
 }
 
 // typeProperties returns the keys of a type's properties, in the order in which to print them.

@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"math"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
 	lib "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"ottla/internal/base/lists"
 )
 
 // A document is the root schema or one of its imports, in the copy that the library compiles.
@@ -192,15 +193,7 @@ func adaptKeyword(o map[string]any, keyword string) {
 	}
 }
 
-func distinct(values []any) []any {
-	seen := make(map[string]bool, len(values))
-	return slices.DeleteFunc(values, func(v any) bool {
-		key := keyOf(v)
-		repeated := seen[key]
-		seen[key] = true
-		return repeated
-	})
-}
+func distinct(values []any) []any { return lists.DistinctFunc(values, keyOf) }
 
 // resolve resolves a reference against base. The library reports one that is malformed.
 func resolve(base *url.URL, ref string) *url.URL {

@@ -40,7 +40,7 @@ func misfit(t Type) error { return fmt.Errorf("the number does not fit %s", t) }
 // [DecimalOf]. unscaled is in big-endian two's complement. It never rounds: a
 // number that t does not hold is an error.
 func DecimalValue(unscaled []byte, scale int, t Type, a *Arena) (Value, error) {
-	unscaled = trimSign(unscaled)
+	unscaled = TrimSign(unscaled)
 	if t.Kind == Decimal && scale == t.Scale && len(unscaled) > 0 {
 		if len(unscaled) > 16 || !magnitude(unscaled).less(powersOfTen[t.Precision]) {
 			return Value{}, misfit(t)
@@ -190,8 +190,8 @@ func negate(b []byte) {
 	}
 }
 
-// trimSign removes the leading bytes that only repeat the sign.
-func trimSign(b []byte) []byte {
+// TrimSign removes the leading bytes of a number in two's complement that only repeat the sign.
+func TrimSign(b []byte) []byte {
 	for len(b) > 1 && (b[0] == 0 && b[1] < 0x80 || b[0] == 0xff && b[1] >= 0x80) {
 		b = b[1:]
 	}
@@ -233,5 +233,5 @@ func (u uint128) value(negative bool, a *Arena) Value {
 	if negative {
 		negate(b)
 	}
-	return BytesValue(trimSign(b))
+	return BytesValue(TrimSign(b))
 }

@@ -163,14 +163,14 @@ func primitive(kind typed.Kind, v *parquet.Value, a *typed.Arena) typed.Value {
 	default:
 		b := v.ByteArray()
 		if kind == typed.Decimal {
-			if b = shorten(b); len(b) == 0 || len(b) > 16 {
+			if b = typed.TrimSign(b); len(b) == 0 || len(b) > 16 {
 				panic(fmt.Errorf("a decimal has %d bytes", len(b)))
 			}
 		}
 		return typed.BytesValue(a.Copy(b)) // The page may be released before the row ends.
 	}
 	if kind == typed.Decimal {
-		return typed.BytesValue(shorten(binary.BigEndian.AppendUint64(a.Bytes(8)[:0], uint64(n))))
+		return typed.BytesValue(typed.TrimSign(binary.BigEndian.AppendUint64(a.Bytes(8)[:0], uint64(n))))
 	}
 	return typed.IntValue(n)
 }

@@ -131,11 +131,3 @@ func widen(b []byte) (wide [16]byte) {
 	copy(wide[len(wide)-len(b):], b)
 	return wide
 }
-
-// shorten drops the redundant leading bytes of a two's complement number.
-func shorten(b []byte) []byte {
-	for len(b) > 1 && int8(b[0]) == int8(b[1])>>7 {
-		b = b[1:]
-	}
-	return b
-}

@@ -73,7 +73,7 @@ func (c *collector) finish(kind typed.Kind, rows int64) Stats {
 	case typed.Decimal:
 		c.minBytes[0] ^= 0x80
 		c.maxBytes[0] ^= 0x80
-		s.Lower, s.Upper = shorten(c.minBytes), shorten(c.maxBytes)
+		s.Lower, s.Upper = typed.TrimSign(c.minBytes), typed.TrimSign(c.maxBytes)
 	case typed.String, typed.Binary, typed.UUID:
 		s.Lower, s.Upper = truncate(kind, c.minBytes, c.limit), truncate(kind, c.maxBytes, c.limit)
 		if len(c.maxBytes) > c.limit {

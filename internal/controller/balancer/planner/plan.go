@@ -337,13 +337,7 @@ func (c *cluster) byLoad(b int, r Resource) []sized {
 }
 
 func largestFirst(x, y sized) int {
-	switch {
-	case x.load > y.load:
-		return -1
-	case x.load < y.load:
-		return 1
-	}
-	return int(x.part - y.part)
+	return cmp.Or(cmp.Compare(y.load, x.load), int(x.part-y.part))
 }
 
 // loadOn returns what a partition is for a broker that has a replica.
