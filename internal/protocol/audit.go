@@ -45,7 +45,7 @@ const (
 func MarkAdministrative(tags *kmsg.Tags) { tags.Set(administrativeTag, []byte{1}) }
 
 // IsAdministrative reports whether MarkAdministrative was called.
-func IsAdministrative(tags *kmsg.Tags) bool { return findTag(tags, administrativeTag) != nil }
+func IsAdministrative(tags *kmsg.Tags) bool { return FindTag(tags, administrativeTag) != nil }
 
 // MarkOptional says that the sender of a request continues if it is denied. The broker then logs no
 // denial.
@@ -53,7 +53,7 @@ func MarkOptional(req *kmsg.DescribeConfigsRequest) { req.UnknownTags.Set(option
 
 // IsOptional reports whether MarkOptional was called.
 func IsOptional(req *kmsg.DescribeConfigsRequest) bool {
-	return findTag(&req.UnknownTags, optionalTag) != nil
+	return FindTag(&req.UnknownTags, optionalTag) != nil
 }
 
 // Timeout implements [kmsg.TimeoutRequest].

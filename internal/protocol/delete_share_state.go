@@ -18,7 +18,7 @@ func SetGroupEpoch(p *kmsg.DeleteShareGroupStateRequestTopicPartition, epoch int
 
 // GroupEpoch returns what SetGroupEpoch has added, or 0 if the sender has added nothing.
 func GroupEpoch(p *kmsg.DeleteShareGroupStateRequestTopicPartition) int32 {
-	if value := findTag(&p.UnknownTags, groupEpochTag); len(value) == 4 {
+	if value := FindTag(&p.UnknownTags, groupEpochTag); len(value) == 4 {
 		return int32(binary.BigEndian.Uint32(value))
 	}
 	return 0

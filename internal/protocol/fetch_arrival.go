@@ -25,7 +25,7 @@ func (a FetchArrival) appendTag(b []byte) []byte {
 // ArrivalOf returns the FetchArrival of a partition in a leader's response. Bytes that a later
 // version appends are ignored.
 func ArrivalOf(p *kmsg.FetchResponseTopicPartition) FetchArrival {
-	b := findTag(&p.UnknownTags, arrivalTag)
+	b := FindTag(&p.UnknownTags, arrivalTag)
 	if len(b) < arrivalSize {
 		return FetchArrival{}
 	}

@@ -36,7 +36,7 @@ func (c *FetchCompaction) appendTag(b []byte) []byte {
 // CompactionOf returns the FetchCompaction of a partition in a leader's response. Bytes that a
 // later version appends are ignored.
 func CompactionOf(p *kmsg.FetchResponseTopicPartition) FetchCompaction {
-	b := findTag(&p.UnknownTags, compactionTag)
+	b := FindTag(&p.UnknownTags, compactionTag)
 	if len(b) < compactionSize {
 		return FetchCompaction{}
 	}

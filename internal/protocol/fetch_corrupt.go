@@ -16,5 +16,5 @@ func appendCorruptTo(b []byte, offset int64) []byte {
 
 // CorruptToOf returns the CorruptTo of a partition in a response, or 0.
 func CorruptToOf(p *kmsg.FetchResponseTopicPartition) int64 {
-	return Offsets(findTag(&p.UnknownTags, corruptToTag)).At(0, 0)
+	return Offsets(FindTag(&p.UnknownTags, corruptToTag)).At(0, 0)
 }

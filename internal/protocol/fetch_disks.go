@@ -40,17 +40,8 @@ func SetSynced(req *kmsg.FetchRequest, offsets []int64) {
 }
 
 // Synced returns what SetSynced has added; nothing if the follower is not one of ottla's.
-func Synced(req *kmsg.FetchRequest) Offsets { return findTag(&req.UnknownTags, syncedTag) }
+func Synced(req *kmsg.FetchRequest) Offsets { return FindTag(&req.UnknownTags, syncedTag) }
 
 // SyncTo returns the SyncTo of each partition of a leader's answer; nothing if nobody waits for the
 // follower's disk.
-func SyncTo(resp *kmsg.FetchResponse) Offsets { return findTag(&resp.UnknownTags, syncToTag) }
-
-func findTag(tags *kmsg.Tags, number uint32) (value []byte) {
-	tags.Each(func(key uint32, v []byte) {
-		if key == number {
-			value = v
-		}
-	})
-	return value
-}
+func SyncTo(resp *kmsg.FetchResponse) Offsets { return FindTag(&resp.UnknownTags, syncToTag) }

@@ -47,7 +47,7 @@ func (p *SteadyPartition) Finish(b []byte) {
 }
 
 // Steady returns the encoded steady partitions of a leader's response, for [NextSteady].
-func Steady(resp *kmsg.FetchResponse) []byte { return findTag(&resp.UnknownTags, steadyTag) }
+func Steady(resp *kmsg.FetchResponse) []byte { return FindTag(&resp.UnknownTags, steadyTag) }
 
 // NextSteady decodes the partition at the start of b into p, and returns the bytes after it.
 // p.Records aliases b. The error wraps [ErrTruncated].
@@ -78,7 +78,7 @@ func SetAcknowledged(req *kmsg.FetchRequest, count int) {
 
 // Acknowledged returns what SetAcknowledged has added. ok is false if the request lacks it.
 func Acknowledged(req *kmsg.FetchRequest) (count int, ok bool) {
-	b := findTag(&req.UnknownTags, acknowledgedTag)
+	b := FindTag(&req.UnknownTags, acknowledgedTag)
 	if len(b) < 4 {
 		return 0, false
 	}

@@ -32,7 +32,7 @@ func appendOpenTxns(b []byte, txns []OpenTxn) []byte {
 
 // OpenTxnsOf returns the transactions of a partition in a leader's response.
 func OpenTxnsOf(p *kmsg.FetchResponseTopicPartition) (txns []OpenTxn) {
-	for b := range slices.Chunk(findTag(&p.UnknownTags, openTxnsTag), openTxnSize) {
+	for b := range slices.Chunk(FindTag(&p.UnknownTags, openTxnsTag), openTxnSize) {
 		if len(b) == openTxnSize {
 			txns = append(txns, OpenTxn{Offsets(b).At(0, 0), Offsets(b).At(1, 0), int16(binary.BigEndian.Uint16(b[16:]))})
 		}

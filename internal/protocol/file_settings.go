@@ -26,9 +26,6 @@ func SetFileSettings(req *kmsg.BrokerHeartbeatRequest, s FileSettings) {
 }
 
 // FileSettingsOf returns what SetFileSettings has added; zero if the field is missing or malformed.
-func FileSettingsOf(req *kmsg.BrokerHeartbeatRequest) (s FileSettings) {
-	if readOwn(findTag(&req.UnknownTags, fileSettingsTag), &s) != nil {
-		return FileSettings{}
-	}
-	return s
+func FileSettingsOf(req *kmsg.BrokerHeartbeatRequest) FileSettings {
+	return readTag[FileSettings](&req.UnknownTags, fileSettingsTag)
 }

@@ -15,5 +15,5 @@ func SetForeignRecords(topic *kmsg.CreateTopicsRequestTopic) {
 // GetsForeignRecords reports whether SetForeignRecords or [SetRestored] was called.
 func GetsForeignRecords(topic *kmsg.CreateTopicsRequestTopic) bool {
 	_, _, restored := Restored(topic)
-	return restored || len(findTag(&topic.UnknownTags, foreignRecordsTag)) > 0
+	return restored || len(FindTag(&topic.UnknownTags, foreignRecordsTag)) > 0
 }

@@ -17,9 +17,6 @@ func SetMemoryLimits(req *kmsg.BrokerHeartbeatRequest, l MemoryLimits) {
 }
 
 // MemoryLimitsOf returns what SetMemoryLimits has added; zero if the field is missing or malformed.
-func MemoryLimitsOf(req *kmsg.BrokerHeartbeatRequest) (l MemoryLimits) {
-	if readOwn(findTag(&req.UnknownTags, memoryLimitsTag), &l) != nil {
-		return MemoryLimits{}
-	}
-	return l
+func MemoryLimitsOf(req *kmsg.BrokerHeartbeatRequest) MemoryLimits {
+	return readTag[MemoryLimits](&req.UnknownTags, memoryLimitsTag)
 }

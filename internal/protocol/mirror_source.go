@@ -12,7 +12,7 @@ func AskCompaction(req *kmsg.FetchRequest) { req.UnknownTags.Set(mirrorSourceTag
 
 // AsksCompaction reports whether AskCompaction was called.
 func AsksCompaction(req *kmsg.FetchRequest) bool {
-	return len(findTag(&req.UnknownTags, mirrorSourceTag)) > 0
+	return len(FindTag(&req.UnknownTags, mirrorSourceTag)) > 0
 }
 
 // An Upstream says how well a mirror's source follows its own source, if it is a mirror too. The
@@ -30,7 +30,7 @@ func AskUpstream(req *kmsg.ListOffsetsRequest) { req.UnknownTags.Set(mirrorSourc
 
 // AsksUpstream reports whether AskUpstream was called.
 func AsksUpstream(req *kmsg.ListOffsetsRequest) bool {
-	return len(findTag(&req.UnknownTags, mirrorSourceTag)) > 0
+	return len(FindTag(&req.UnknownTags, mirrorSourceTag)) > 0
 }
 
 // SetUpstream says that a partition is a mirror's copy.
@@ -41,7 +41,7 @@ func SetUpstream(p *kmsg.ListOffsetsResponseTopicPartition, u Upstream) {
 // UpstreamOf returns what SetUpstream has said. isCopy is false if that was not called.
 func UpstreamOf(p *kmsg.ListOffsetsResponseTopicPartition) (u Upstream, isCopy bool) {
 	const lagBytes, maxStaleBytes = 16, 64
-	b := findTag(&p.UnknownTags, mirrorSourceTag)
+	b := FindTag(&p.UnknownTags, mirrorSourceTag)
 	if len(b) < lagBytes {
 		return u, false
 	}

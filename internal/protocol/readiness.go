@@ -47,7 +47,7 @@ func SetReadiness(req *kmsg.BrokerHeartbeatRequest, r Readiness) {
 // ReadinessOf returns what SetReadiness has added: [Ready] if the field is missing or malformed,
 // and [Unreached] for a value of a later release.
 func ReadinessOf(req *kmsg.BrokerHeartbeatRequest) Readiness {
-	if field := findTag(&req.UnknownTags, readinessTag); len(field) == 1 {
+	if field := FindTag(&req.UnknownTags, readinessTag); len(field) == 1 {
 		return Readiness(min(field[0], byte(Unreached)))
 	}
 	return Ready
@@ -72,7 +72,7 @@ func (c ReachCheck) Request() *kmsg.DescribeClusterRequest {
 
 // ReachCheckOf returns the check that a request carries; false if it is missing or malformed.
 func ReachCheckOf(req *kmsg.DescribeClusterRequest) (c ReachCheck, ok bool) {
-	field := findTag(&req.UnknownTags, reachCheckTag)
+	field := FindTag(&req.UnknownTags, reachCheckTag)
 	ok = field != nil && readOwn(field, &c) == nil
 	return c, ok
 }
@@ -86,7 +86,7 @@ func SetReachResult(resp *kmsg.DescribeClusterResponse, failure string) {
 // in the check.
 func ReachResultOf(resp *kmsg.DescribeClusterResponse) (failure string, ok bool) {
 	var result reachResult
-	field := findTag(&resp.UnknownTags, reachCheckTag)
+	field := FindTag(&resp.UnknownTags, reachCheckTag)
 	ok = field != nil && readOwn(field, &result) == nil
 	return result.Failure, ok
 }

@@ -60,7 +60,7 @@ func SetWantsLoad(resp *kmsg.BrokerHeartbeatResponse) { resp.UnknownTags.Set(wan
 
 // WantsLoad reports whether SetWantsLoad was called.
 func WantsLoad(resp *kmsg.BrokerHeartbeatResponse) bool {
-	return findTag(&resp.UnknownTags, wantsLoadTag) != nil
+	return FindTag(&resp.UnknownTags, wantsLoadTag) != nil
 }
 
 // unlessMovingTag is the number of a tagged field of a reassignment of partitions. Its one byte is
@@ -75,5 +75,5 @@ func SetUnlessMoving(req *kmsg.AlterPartitionAssignmentsRequest) {
 
 // UnlessMoving reports whether SetUnlessMoving was called.
 func UnlessMoving(req *kmsg.AlterPartitionAssignmentsRequest) bool {
-	return findTag(&req.UnknownTags, unlessMovingTag) != nil
+	return FindTag(&req.UnknownTags, unlessMovingTag) != nil
 }

@@ -22,7 +22,7 @@ func SetRestored(topic *kmsg.CreateTopicsRequestTopic, id uuid.UUID, epoch int32
 
 // Restored returns what SetRestored has asked for. ok is false if that was not called.
 func Restored(topic *kmsg.CreateTopicsRequestTopic) (id uuid.UUID, epoch int32, ok bool) {
-	value := findTag(&topic.UnknownTags, restoredTag)
+	value := FindTag(&topic.UnknownTags, restoredTag)
 	if len(value) != len(id)+4 {
 		return id, 0, false
 	}

@@ -69,11 +69,8 @@ func SetSymptoms(req *kmsg.BrokerHeartbeatRequest, s Symptoms) {
 }
 
 // SymptomsOf returns what SetSymptoms has added; none if the field is missing or malformed.
-func SymptomsOf(req *kmsg.BrokerHeartbeatRequest) (s Symptoms) {
-	if readOwn(findTag(&req.UnknownTags, symptomsTag), &s) != nil {
-		return Symptoms{}
-	}
-	return s
+func SymptomsOf(req *kmsg.BrokerHeartbeatRequest) Symptoms {
+	return readTag[Symptoms](&req.UnknownTags, symptomsTag)
 }
 
 // SetDemotion adds the cluster's demotion, if it has one, to the response to a heartbeat.
@@ -84,15 +81,12 @@ func SetDemotion(resp *kmsg.BrokerHeartbeatResponse, d Demotion) {
 }
 
 // DemotionOf returns what SetDemotion has added; none if the field is missing or malformed.
-func DemotionOf(resp *kmsg.BrokerHeartbeatResponse) (d Demotion) {
-	if readOwn(findTag(&resp.UnknownTags, demotionTag), &d) != nil {
-		return Demotion{}
-	}
-	return d
+func DemotionOf(resp *kmsg.BrokerHeartbeatResponse) Demotion {
+	return readTag[Demotion](&resp.UnknownTags, demotionTag)
 }
 
 // SetDiskFull has a follower's fetch say that the log directory of its partitions is full.
 func SetDiskFull(req *kmsg.FetchRequest) { req.UnknownTags.Set(diskFullTag, []byte{1}) }
 
 // IsDiskFull reports whether SetDiskFull was called.
-func IsDiskFull(req *kmsg.FetchRequest) bool { return findTag(&req.UnknownTags, diskFullTag) != nil }
+func IsDiskFull(req *kmsg.FetchRequest) bool { return FindTag(&req.UnknownTags, diskFullTag) != nil }

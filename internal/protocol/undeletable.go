@@ -12,7 +12,7 @@ func AskUndeletable(req *kmsg.ListOffsetsRequest) { req.UnknownTags.Set(undeleta
 
 // AsksUndeletable reports whether AskUndeletable was called.
 func AsksUndeletable(req *kmsg.ListOffsetsRequest) bool {
-	return len(findTag(&req.UnknownTags, undeletableTag)) > 0
+	return len(FindTag(&req.UnknownTags, undeletableTag)) > 0
 }
 
 // SetUndeletable says that a partition's log start offset can move back, but not below offset.
@@ -22,5 +22,5 @@ func SetUndeletable(p *kmsg.ListOffsetsResponseTopicPartition, offset int64) {
 
 // Undeletable returns what SetUndeletable has said, or else the offset in the response.
 func Undeletable(p *kmsg.ListOffsetsResponseTopicPartition) int64 {
-	return Offsets(findTag(&p.UnknownTags, undeletableTag)).At(0, p.Offset)
+	return Offsets(FindTag(&p.UnknownTags, undeletableTag)).At(0, p.Offset)
 }

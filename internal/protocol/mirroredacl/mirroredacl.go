@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -26,7 +27,9 @@ const tag = 10_040
 func Request(req *kmsg.DescribeACLsRequest) { req.UnknownTags.Set(tag, []byte{1}) }
 
 // Requested reports whether [Request] was called.
-func Requested(req *kmsg.DescribeACLsRequest) bool { return find(&req.UnknownTags) != "" }
+func Requested(req *kmsg.DescribeACLsRequest) bool {
+	return len(protocol.FindTag(&req.UnknownTags, tag)) > 0
+}
 
 // SetMirror names the mirror that has created an ACL.
 func SetMirror(acl *kmsg.DescribeACLsResponseResourceACL, mirror string) {
@@ -34,13 +37,6 @@ func SetMirror(acl *kmsg.DescribeACLsResponseResourceACL, mirror string) {
 }
 
 // Mirror returns the name that [SetMirror] has set, or "".
-func Mirror(acl *kmsg.DescribeACLsResponseResourceACL) string { return find(&acl.UnknownTags) }
-
-func find(tags *kmsg.Tags) (value string) {
-	tags.Each(func(key uint32, v []byte) {
-		if key == tag {
-			value = string(v)
-		}
-	})
-	return value
+func Mirror(acl *kmsg.DescribeACLsResponseResourceACL) string {
+	return string(protocol.FindTag(&acl.UnknownTags, tag))
 }

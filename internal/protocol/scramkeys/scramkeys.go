@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth/sasl"
+	"ottla/internal/protocol"
 )
 
 // tag is the number of the tagged field in each struct that has one.
@@ -22,7 +23,7 @@ func Request(req *kmsg.DescribeUserSCRAMCredentialsRequest) { req.UnknownTags.Se
 
 // Requested reports whether [Request] was called.
 func Requested(req *kmsg.DescribeUserSCRAMCredentialsRequest) bool {
-	return len(find(&req.UnknownTags)) > 0
+	return len(protocol.FindTag(&req.UnknownTags, tag)) > 0
 }
 
 // Set adds a credential to the tagged fields of a credential info, or of an upsertion.
@@ -37,7 +38,7 @@ func Set(tags *kmsg.Tags, c sasl.ScramCredential) {
 // Get returns a copy of the credential that [Set] added. ok is false if there is none, or if it is
 // malformed.
 func Get(tags *kmsg.Tags) (c sasl.ScramCredential, ok bool) {
-	r := kbin.Reader{Src: bytes.Clone(find(tags))}
+	r := kbin.Reader{Src: bytes.Clone(protocol.FindTag(tags, tag))}
 	c = sasl.ScramCredential{Iterations: int(r.Int32()), Salt: r.Bytes(), StoredKey: r.Bytes(), ServerKey: r.Bytes()}
 	return c, r.Complete() == nil
 }
@@ -50,13 +51,4 @@ func Upsertion(user string, mechanism int8, c sasl.ScramCredential) kmsg.AlterUs
 	u.Name, u.Mechanism = user, mechanism
 	Set(&u.UnknownTags, c)
 	return u
-}
-
-func find(tags *kmsg.Tags) (value []byte) {
-	tags.Each(func(key uint32, v []byte) {
-		if key == tag {
-			value = v
-		}
-	})
-	return value
 }
