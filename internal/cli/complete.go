@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/base/quote"
 )
@@ -23,51 +24,46 @@ func completion(names func(ctx context.Context, toComplete string) []string) cob
 }
 
 // complete returns the names that a broker gives and that begin with prefix.
-func (a *app) complete(ctx context.Context, prefix string, ask func(*kadm.Client) ([]string, error)) []string {
+func (a *app) complete(ctx context.Context, prefix string, ask func(*kgo.Client) ([]string, error)) []string {
 	a.timeout = time.Second
-	adm, err := a.admin(ctx)
+	client, err := a.dial(ctx)
 	if err != nil {
 		return nil
 	}
-	defer adm.Close()
-	names, err := ask(adm)
+	defer client.Close()
+	names, err := ask(client)
 	if err != nil {
 		return nil
 	}
-	return completable(names, prefix)
-}
-
-// completable returns the names that begin with prefix.
-func completable(names []string, prefix string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		return !strings.HasPrefix(name, prefix) || quote.Text(name) != name // the shell would print it as it is
 	})
 }
 
 func (a *app) completeTopics(ctx context.Context, prefix string) []string {
-	return a.complete(ctx, prefix, func(adm *kadm.Client) ([]string, error) {
-		topics, err := adm.ListTopics(ctx)
+	return a.complete(ctx, prefix, func(client *kgo.Client) ([]string, error) {
+		topics, err := kadm.NewClient(client).ListTopics(ctx)
 		return topics.Names(), err
 	})
 }
 
 func (a *app) completeGroups(ctx context.Context, prefix string) []string {
-	return a.complete(ctx, prefix, func(adm *kadm.Client) ([]string, error) {
-		groups, err := adm.ListGroups(ctx)
+	return a.complete(ctx, prefix, func(client *kgo.Client) ([]string, error) {
+		groups, err := kadm.NewClient(client).ListGroups(ctx)
 		return groups.Groups(), err
 	})
 }
 
 func (a *app) completeTxns(ctx context.Context, prefix string) []string {
-	return a.complete(ctx, prefix, func(adm *kadm.Client) ([]string, error) {
-		listed, err := adm.ListTransactions(ctx, nil, nil)
+	return a.complete(ctx, prefix, func(client *kgo.Client) ([]string, error) {
+		listed, err := kadm.NewClient(client).ListTransactions(ctx, nil, nil)
 		return listed.TransactionalIDs(), err
 	})
 }
 
 func (a *app) completeBrokers(ctx context.Context, prefix string) []string {
-	return a.complete(ctx, prefix, func(adm *kadm.Client) (ids []string, err error) {
-		brokers, err := adm.ListBrokers(ctx)
+	return a.complete(ctx, prefix, func(client *kgo.Client) (ids []string, err error) {
+		brokers, err := kadm.NewClient(client).ListBrokers(ctx)
 		for _, id := range brokers.NodeIDs() {
 			ids = append(ids, number(id))
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -41,18 +40,14 @@ func (a *app) withMirrors(run func(ctx context.Context, c *mirrors.Client, args 
 	}
 }
 
-func (a *app) completeMirrors(ctx context.Context, prefix string) (names []string) {
-	a.timeout = time.Second
-	client, err := a.dial(ctx)
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-	all, _ := mirrors.New(client, a.timeout).List(ctx) // after an error there is nothing to complete
-	for _, m := range all {
-		names = append(names, m.Name)
-	}
-	return completable(names, prefix)
+func (a *app) completeMirrors(ctx context.Context, prefix string) []string {
+	return a.complete(ctx, prefix, func(client *kgo.Client) (names []string, err error) {
+		all, err := mirrors.New(client, a.timeout).List(ctx)
+		for _, m := range all {
+			names = append(names, m.Name)
+		}
+		return names, err
+	})
 }
 
 // A MirrorChanged is a mirror that was paused, resumed or deleted.

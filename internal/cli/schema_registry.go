@@ -8,10 +8,10 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/schemas"
 	"ottla/internal/base/humanize"
@@ -53,13 +53,8 @@ func (a *app) withRegistry(ctx context.Context, address string, f func(*schemas.
 	return f(schemas.BuiltIn(client, a.timeout))
 }
 
-func (a *app) completeSubjects(ctx context.Context, prefix string) (names []string) {
-	a.timeout = time.Second
-	_ = a.withRegistry(ctx, "", func(r *schemas.Registry) (err error) { // after an error the shell gets none
-		names, err = r.Names(ctx)
-		return err
-	})
-	return completable(names, prefix)
+func (a *app) completeSubjects(ctx context.Context, prefix string) []string {
+	return a.complete(ctx, prefix, func(client *kgo.Client) ([]string, error) { return schemas.BuiltIn(client, a.timeout).Names(ctx) })
 }
 
 // A versionFlag is the number of a version, [schemas.Latest], or 0 if it is not given.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -38,18 +37,14 @@ func (a *app) withTable(run func(ctx context.Context, c *tables.Client, t *table
 	})
 }
 
-func (a *app) completeTables(ctx context.Context, prefix string) (names []string) {
-	a.timeout = time.Second
-	client, err := a.dial(ctx)
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-	all, _ := tables.New(client, a.timeout).List(ctx) // after an error there is nothing to complete
-	for i := range all {
-		names = append(names, all[i].Name)
-	}
-	return completable(names, prefix)
+func (a *app) completeTables(ctx context.Context, prefix string) []string {
+	return a.complete(ctx, prefix, func(client *kgo.Client) (names []string, err error) {
+		all, err := tables.New(client, a.timeout).List(ctx)
+		for i := range all {
+			names = append(names, all[i].Name)
+		}
+		return names, err
+	})
 }
 
 // A TableChanged is a table that was updated, paused, resumed or deleted.

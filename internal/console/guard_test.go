@@ -56,7 +56,15 @@ func TestOnlyFromHere(t *testing.T) {
 // TestSize: the pages stay small enough to read as they are written, and to load at once.
 func TestSize(t *testing.T) {
 	const budget = 120_000 // bytes
-	if size := len(indexHTML) + len(consoleJS) + len(recordsJS) + len(transactionsJS) + len(changesJS) + len(consoleCSS) + len(changesCSS) + len(iconSVG); size > budget {
+	size := 0
+	for _, name := range []string{"index.html", "console.js", "records.js", "transactions.js", "changes.js", "console.css", "changes.css", "icon.svg"} {
+		body, err := assets.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		size += len(body)
+	}
+	if size > budget {
 		t.Errorf("the pages have %d bytes, which is more than %d", size, budget)
 	}
 }

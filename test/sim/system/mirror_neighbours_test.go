@@ -79,8 +79,12 @@ func pruneTopics(r *run, _ step) {
 func raceMirror(r *run, s step) {
 	c, name := r.newClient(), slices.Min(slices.Collect(maps.Keys(r.topics)))
 	defer c.close()
-	created, err := callAny[*kmsg.CreateTopicsResponse](c, &kmsg.CreateTopicsRequest{TimeoutMillis: timeoutMillis,
-		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}})
+	var created *kmsg.CreateTopicsResponse
+	err := c.retry("create "+name, func() (err error) { // the broker may still be starting
+		created, err = callAny[*kmsg.CreateTopicsResponse](c, &kmsg.CreateTopicsRequest{TimeoutMillis: timeoutMillis,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}})
+		return err
+	})
 	if err != nil {
 		r.fail("stuck", "the script creates topic %s too late: %v", name, err)
 		return
