@@ -23,7 +23,7 @@ func Policies(ctx context.Context, c *Cluster) (policy.Rules, error) {
 	values := map[string]string{}
 	for _, s := range settings {
 		if s.Value == nil && config.IsPolicyKey(s.Key) {
-			return nil, errors.New("list the topic policies: the broker is Apache Kafka's or of an earlier release, and hides their rules")
+			return nil, errors.New("list the topic policies: the broker is Apache Kafka's, and hides their rules")
 		}
 		values[s.Key] = deref(s.Value)
 	}

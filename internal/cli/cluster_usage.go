@@ -66,7 +66,7 @@ func (a *app) clusterUsage() *cobra.Command {
 				return err
 			}
 			for _, id := range u.Missing {
-				a.note("the load of broker %d is missing: it does not respond, or runs Apache Kafka or an earlier release", id)
+				a.note("the load of broker %d is missing: it does not respond, or runs Apache Kafka", id)
 			}
 			if u.OnlyUser != "" {
 				a.note("this is the load of %s; that of others, and sizes, need the permission DESCRIBE on the cluster", u.OnlyUser)

@@ -104,7 +104,7 @@ func (r *Reader) Credentials(ctx context.Context) (credentials []Credential, err
 		for _, info := range user.CredentialInfos {
 			c, ok := scramkeys.Get(&info.UnknownTags)
 			if !ok {
-				return nil, errors.New(what + ": the broker is Apache Kafka's or of an earlier release, and does not reveal them (upgrade it, or add --skip users)")
+				return nil, errors.New(what + ": the broker is Apache Kafka's, and does not reveal them (add --skip users)")
 			}
 			credentials = append(credentials, Credential{user.User, info.Mechanism, c.Iterations, c.Salt, c.StoredKey, c.ServerKey})
 		}

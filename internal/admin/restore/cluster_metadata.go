@@ -264,7 +264,7 @@ func (c *clusterRestore) restoreCredential(ctx context.Context, saved backup.Cre
 	for _, r := range resp.Results {
 		err, hint := kerr.ErrorForCode(r.ErrorCode), ""
 		if errors.Is(err, kerr.UnacceptableCredential) {
-			hint = "controllers of Apache Kafka, or of an earlier release, cannot restore credentials"
+			hint = "controllers of Apache Kafka cannot restore credentials"
 		}
 		if err != nil {
 			return admin.Failed(what, err, "", hint)
