@@ -18,6 +18,7 @@
 package admin
 
 import (
+	"cmp"
 	"math"
 	"net"
 	"time"
@@ -69,9 +70,4 @@ func ClientOptions(version string) []kgo.Opt {
 // not known from a partition's leader is as old as that.
 func (c *Cluster) Unheard() time.Duration { return c.unheard }
 
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
+func deref(s *string) string { return *cmp.Or(s, new(string)) }

@@ -259,11 +259,12 @@ func (a *app) showBench(r loadtest.Result) error {
 // benchTopic creates the topic if it is missing, and returns how many partitions it has. It uses a
 // client of its own, because kgo remembers for a while that a topic was missing.
 func (a *app) benchTopic(ctx context.Context, b *benchFlags) (int, error) {
-	adm, err := a.admin(ctx)
+	client, err := a.dial(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer adm.Close()
+	defer client.Close()
+	adm := a.adminOf(client)
 	topics, err := adm.ListTopics(ctx, b.topic)
 	if err != nil {
 		return 0, admin.Failed("look for topic "+b.topic, err, "", "")

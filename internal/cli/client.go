@@ -112,15 +112,6 @@ func listens(server string) bool {
 	return err == nil && conn.Close() == nil
 }
 
-// admin is like dial, and returns an admin client. Closing it closes the connections too.
-func (a *app) admin(ctx context.Context) (*kadm.Client, error) {
-	client, err := a.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return a.adminOf(client), nil
-}
-
 func (a *app) adminOf(client *kgo.Client) *kadm.Client {
 	adm := kadm.NewClient(client)
 	adm.SetTimeoutMillis(int32(min(a.timeout.Milliseconds(), 1<<31-1)))

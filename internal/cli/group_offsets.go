@@ -52,11 +52,12 @@ func (a *app) groupDeleteOffsets() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			adm, err := a.admin(ctx)
+			client, err := a.dial(ctx)
 			if err != nil {
 				return err
 			}
-			defer adm.Close()
+			defer client.Close()
+			adm := a.adminOf(client)
 			groups, err := matchGroups(ctx, adm, args[:1], false)
 			if err != nil {
 				return err

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/youmark/pkcs8"
-
-	"ottla/internal/base/textfile"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // pemStore reads PEM. A value in server.properties mostly has it in a single line, with blanks
@@ -27,13 +27,11 @@ type block struct {
 
 var blockForm = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END `)
 
-// asText decodes a file that an editor may have saved as UTF-16. Binary data stays as it is.
+// asText decodes a file that an editor may have saved as UTF-16. Data without a byte order mark
+// stays as it is.
 func asText(data []byte) []byte {
-	text, err := textfile.Decode("", data)
-	if err != nil {
-		return data
-	}
-	return []byte(text)
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // invalid UTF-16 becomes U+FFFD
+	return text
 }
 
 func isPEM(data []byte) bool { return bytes.Contains(asText(data), []byte("-----BEGIN ")) }

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -109,9 +110,4 @@ func withDefaults(settings []admin.Setting) []Setting {
 	return out
 }
 
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
+func text(s *string) string { return *cmp.Or(s, new(string)) }
