@@ -12,7 +12,7 @@ import (
 //go:embed index.html icon.svg *.js *.css
 var assets embed.FS
 
-// contentTypes is by the extension of a file. Package mime would let the system's tables change them.
+// contentTypes is by a file's extension. With package mime, the system's tables could change them.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml",
 }
