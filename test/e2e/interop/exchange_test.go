@@ -299,6 +299,9 @@ func (b *broker) image(t *testing.T) (string, error) {
 	}
 	for _, c := range configs {
 		for _, k := range c.Configs {
+			if k.Key == "min.insync.replicas" && k.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig && k.MaybeValue() == "1" {
+				continue // the controller stores it for the ELR, and only Apache describes it as set
+			}
 			switch k.Source {
 			case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig:
 				add("config of %q: %s=%s", c.Name, k.Key, k.MaybeValue())
