@@ -58,7 +58,7 @@ func (l internalLog) Append(batch []byte, leaderEpoch int32) (end int64, err err
 }
 
 const (
-	confirmAttempt = time.Second            // how long the replicas have to respond
+	confirmAttempt = time.Second            // how long the replicas have to respond at first
 	confirmPause   = 100 * time.Millisecond // before they are asked again
 )
 
@@ -73,22 +73,27 @@ func (l internalLog) Confirm(ctx context.Context, leaderEpoch int32) error {
 	if err != nil {
 		return err
 	}
-	for {
-		err := l.confirmOnce(ctx)
+	for timeout := confirmAttempt; ; {
+		err := l.confirmOnce(ctx, timeout)
 		if err == nil || errors.Is(err, runner.ErrNotLeader) || sleep.For(ctx, confirmPause) != nil {
 			return err
+		}
+		// An attempt that times out abandons a connection that is still being made. On a slow link, TLS,
+		// authentication and the check of the cluster id would then never fit into one attempt.
+		if errors.Is(err, context.DeadlineExceeded) {
+			timeout *= 3
 		}
 	}
 }
 
 // confirmOnce asks the replicas. If too few are in sync and the others do not respond, only the
 // controller could tell of a successor. The coordinator then serves as long as it hears from that.
-func (l internalLog) confirmOnce(ctx context.Context) error {
+func (l internalLog) confirmOnce(ctx context.Context, timeout time.Duration) error {
 	img := l.cluster.View.Image()
 	if p := img.Partition(l.TopicID(), l.ID()); p == nil || p.Leader != l.cluster.View.NodeID {
 		return runner.ErrNotLeader
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmAttempt)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := l.cluster.confirmEpoch(ctx, img, l.Topic(), l.ID())
 	switch {
