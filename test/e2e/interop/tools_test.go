@@ -40,7 +40,7 @@ var toolRuns = []toolRun{
 	{topicCommand + "--create --topic bad --config nosuch.key=1", 1, []string{`InvalidConfigurationException: Unknown topic config name: nosuch\.key`}},
 	{topicCommand + "--create --topic ../bad", 1, []string{`InvalidTopicException: Topic name is invalid: '\.\./bad' contains one or more characters other than ASCII alphanumerics, '\.', '_' and '-'`}},
 	{topicCommand + "--describe --topic tools", 0, []string{
-		`^Topic: tools\tTopicId: [\w-]{22}\tPartitionCount: 2\tReplicationFactor: 1\tConfigs: min\.insync\.replicas=1,`,
+		`^Topic: tools\tTopicId: [\w-]{22}\tPartitionCount: 2\tReplicationFactor: 1\tConfigs: (min\.insync\.replicas=1,)?retention`, // Apache stores that minimum by itself
 		`segment\.bytes=1048576`, `retention\.ms=-1`,
 		`(?m)^\tTopic: tools\tPartition: 1\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: $`}},
 	{topicCommand + "--alter --topic tools --partitions 4", 0, nil},
@@ -71,7 +71,7 @@ var toolRuns = []toolRun{
 	{configCommand + "--describe --all --entity-type topics --entity-name tools", 0, []string{
 		`(?m)^  cleanup\.policy=compact,delete sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:cleanup\.policy=compact,delete, DEFAULT_CONFIG:log\.cleanup\.policy=delete\}$`,
 		`(?m)^  max\.message\.bytes=123456 sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:max\.message\.bytes=123456, DEFAULT_CONFIG:message\.max\.bytes=1048588\}$`,
-		`(?m)^  min\.insync\.replicas=1 sensitive=false synonyms=\{DYNAMIC_DEFAULT_BROKER_CONFIG:min\.insync\.replicas=1, DEFAULT_CONFIG:min\.insync\.replicas=1\}$`,
+		`(?m)^  min\.insync\.replicas=1 sensitive=false synonyms=\{(DYNAMIC_DEFAULT_BROKER_CONFIG:min\.insync\.replicas=1, )?DEFAULT_CONFIG:min\.insync\.replicas=1\}$`,
 		`(?m)^  segment\.ms=604800000 sensitive=false synonyms=\{\}$`}},
 	{configCommand + "--alter --entity-type topics --entity-name tools --delete-config cleanup.policy,max.message.bytes", 0,
 		[]string{`Completed updating config for topic tools\.`}},
@@ -84,8 +84,7 @@ var toolRuns = []toolRun{
 	{configCommand + "--describe --entity-type brokers --entity-name 1", 0, []string{
 		`(?m)^  message\.max\.bytes=2000000 sensitive=false synonyms=\{DYNAMIC_BROKER_CONFIG:message\.max\.bytes=2000000, DEFAULT_CONFIG:message\.max\.bytes=1048588\}$`}},
 	{configCommand + "--describe --entity-type brokers --entity-default", 0, []string{
-		`(?m)^  log\.cleaner\.threads=2 sensitive=false synonyms=\{DYNAMIC_DEFAULT_BROKER_CONFIG:log\.cleaner\.threads=2\}$`,
-		`(?m)^  min\.insync\.replicas=1 sensitive=false synonyms=\{DYNAMIC_DEFAULT_BROKER_CONFIG:min\.insync\.replicas=1\}$`}},
+		`(?m)^  log\.cleaner\.threads=2 sensitive=false synonyms=\{DYNAMIC_DEFAULT_BROKER_CONFIG:log\.cleaner\.threads=2\}$`}},
 	{configCommand + "--describe --all --entity-type brokers --entity-name 1", 0, []string{
 		`(?m)^  log\.retention\.ms=-1 sensitive=false synonyms=\{STATIC_BROKER_CONFIG:log\.retention\.ms=-1, DEFAULT_CONFIG:log\.retention\.hours=168\}$`,
 		`(?m)^  num\.partitions=3 sensitive=false synonyms=\{STATIC_BROKER_CONFIG:num\.partitions=3, DEFAULT_CONFIG:num\.partitions=1\}$`,
