@@ -103,10 +103,15 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
                 // This one wants a broker to stop without handing over, which ottla always does. A consumer that has heard of a new leader commits nothing as it closes.
                 cluster.kills = c.getRequiredTestMethod().getName().equals("testAsyncClose");
                 if (config.isAutoStart()) cluster.start();
-                // This one wants no start offset in an empty partition, which ottla stores unless the group has Kafka's value set.
-                if (c.getRequiredTestMethod().getName().equals("testDescribeShareGroupOffsetsForEmptySharePartition"))
+                // These test a default in which ottla differs, and get Kafka's value: no start offset in an empty partition, and aborted records.
+                ConfigEntry kafkas = switch (c.getRequiredTestMethod().getName()) {
+                    case "testDescribeShareGroupOffsetsForEmptySharePartition" -> new ConfigEntry("share.auto.offset.reset", "latest");
+                    case "testControlRecordsSkipped" -> new ConfigEntry("share.isolation.level", "read_uncommitted");
+                    default -> null;
+                };
+                if (kafkas != null)
                     cluster.client().incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, "group1"),
-                        List.of(new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "latest"), AlterConfigOp.OpType.SET)))).all().get();
+                        List.of(new AlterConfigOp(kafkas, AlterConfigOp.OpType.SET)))).all().get();
             },
             (AfterTestExecutionCallback) c -> cluster.stop(),
             (AfterEachCallback) c -> cluster.stop(), // where the start failed
