@@ -26,7 +26,7 @@ test: ## the quick tests; a few minutes
 	go test ./...
 
 # Only a package that uses testenv or has tagged files runs other tests than without the tag.
-SLOW = $(sort $(dir $(addprefix ./,$(shell git grep -lE 'testenv\.(Slow|Long|Sampled|Stride)\(|^//go:build slow' -- '*_test.go' ':!test/e2e'))))
+SLOW = $(sort $(dir $(addprefix ./,$(shell git grep -lE 'testenv\.(Slow|Long|Sampled|Stride)\b|^//go:build slow' -- '*_test.go' ':!test/e2e'))))
 slow: ## the other tests that need only Go: simulations, real processes, exhaustive cases, the manual's sessions, and the Go clients of test/e2e
 	go test -tags slow -timeout 30m $(SLOW)
 	go -C test/e2e test -tags slow ./...
