@@ -78,8 +78,9 @@ func (l internalLog) Confirm(ctx context.Context, leaderEpoch int32) error {
 		if err == nil || errors.Is(err, runner.ErrNotLeader) || sleep.For(ctx, confirmPause) != nil {
 			return err
 		}
-		// An attempt that times out abandons a connection that is still being made. On a slow link, TLS,
-		// authentication and the check of the cluster id would then never fit into one attempt.
+		// An attempt that times out abandons a connection that is still being made. On a slow link,
+		// TLS, authentication and the check of the cluster id would then never fit into one
+		// attempt.
 		if errors.Is(err, context.DeadlineExceeded) {
 			timeout *= 3
 		}
