@@ -127,6 +127,8 @@ const (
 	paused  = "paused"
 )
 
+var disabled = verdict{paused, "the setting ottla.balance.enable is false"}
+
 // New returns a Balancer that knows nothing yet.
 func New(o Options) *Balancer {
 	b := &Balancer{o: o}

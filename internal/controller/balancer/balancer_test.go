@@ -85,12 +85,14 @@ func TestWaits(t *testing.T) {
 		r.TopicID, r.PartitionID, r.AddingReplicas = topic, 5, []int32{}
 		w.apply(r)
 		w.enabled = false
+		w.expect(paused, "ottla.balance.enable") // before the next look
 		w.pass(time.Minute)
 		w.expect(paused, "ottla.balance.enable")
 		if plan := w.b.Describe(&protocol.DescribeBalanceRequest{Plan: true}).Planned; len(plan) == 0 {
 			t.Error("there is no plan")
 		}
 		w.enabled = true
+		w.expect(waiting, "resumed")
 		w.pass(lasting + time.Minute)
 		if _, replicas := w.led(); replicas[3] < 20 {
 			t.Errorf("broker 3 has %d replicas", replicas[3])

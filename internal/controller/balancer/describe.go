@@ -14,6 +14,12 @@ import (
 // controller, it knows nothing.
 func (b *Balancer) Describe(req *protocol.DescribeBalanceRequest) *protocol.DescribeBalanceResponse {
 	img, s, now := b.o.Image(), b.snapshot(), time.Now()
+	switch { // the setting may have changed since the last look
+	case !b.o.Enabled():
+		s.verdict = disabled
+	case s.verdict == disabled:
+		s.verdict = verdict{waiting, "balancing has just been resumed"}
+	}
 	resp := &protocol.DescribeBalanceResponse{State: s.verdict.state, Why: s.verdict.why, Wanted: int32(s.wish.Brokers), WantedWhy: s.wish.Why}
 	for i := range s.moving {
 		resp.Moving = append(resp.Moving, s.moving[i].describe())

@@ -32,7 +32,7 @@ func (b *Balancer) look(ctx context.Context, now time.Time) {
 	switch {
 	case v.state == moving:
 	case !b.o.Enabled():
-		v = verdict{paused, "ottla.balance.enable is false"}
+		v = disabled
 	case unknown != "":
 		v = verdict{waiting, unknown}
 	default:
