@@ -3,36 +3,33 @@ package schemas
 import (
 	"encoding/json"
 
+	"ottla/internal/schema"
 	"ottla/internal/schema/typed"
 )
 
 // maxSampleBytes bounds the payload or the text that a sample is made from.
 const maxSampleBytes = 4096
 
-// Sample returns JSON with the fields of the schema and empty values, for a person to edit; nil if
-// it finds none. Constraints such as the patterns of a JSON Schema may refuse those values.
+// Sample returns JSON with the fields of the schema, for a person to edit; nil if it finds none. A
+// field has its default, or else an empty value. Constraints such as the patterns of a JSON Schema
+// may refuse those values.
 func (e *Encoder) Sample() []byte {
-	// In Avro, zero bytes are zeros, empty strings, and the first of any symbols or branches. Only
-	// their number is unknown. In Protobuf, one is the first message with its defaults.
-	zeros := make([]byte, maxSampleBytes)
-	for n := 1; n <= len(zeros); n++ {
-		if e.schema.Validate(zeros[:n]) != nil {
-			continue
+	if s, ok := e.schema.(schema.Sampler); ok {
+		if payload, ok := s.SamplePayload(maxSampleBytes); ok {
+			if text, _, err := e.schema.Decode(payload); err == nil {
+				return text
+			}
 		}
-		if text, _, err := e.schema.Decode(zeros[:n]); err == nil && len(text) > len("{}") {
-			return text
-		}
-		break
 	}
 	compiler, ok := e.schema.(typed.Compiler)
 	if !ok {
 		return nil
 	}
-	decoder, err := compiler.Compile(zeros[:1]) // in Protobuf, the index of the first message
+	decoder, err := compiler.Compile([]byte{0}) // in Protobuf, the index of the first message
 	if err != nil {
 		return nil
 	}
-	return appendSample(nil, decoder.Type())
+	return e.appendSample(nil, decoder.Type(), nil)
 }
 
 // sampleValues has the kinds whose sample is not the number 0.
@@ -41,7 +38,15 @@ var sampleValues = map[typed.Kind]string{
 	typed.Date: `"1970-01-01"`, typed.Time: `"00:00:00"`, typed.Timestamp: `"1970-01-01T00:00:00"`, typed.TimestampTZ: `"1970-01-01T00:00:00Z"`,
 }
 
-func appendSample(text []byte, t typed.Type) []byte {
+// appendSample appends the sample of the field at a path, whose type is t.
+func (e *Encoder) appendSample(text []byte, t typed.Type, path []string) []byte {
+	if s, ok := e.schema.(schema.Defaulter); ok {
+		if v, ok := s.Default(path); ok {
+			if value, err := json.Marshal(v); err == nil { // NaN has no JSON
+				return append(text, value...)
+			}
+		}
+	}
 	if value, ok := sampleValues[t.Kind]; ok {
 		return append(text, value...)
 	}
@@ -57,7 +62,7 @@ func appendSample(text []byte, t typed.Type) []byte {
 			text = append(text, ',')
 		}
 		name, _ := json.Marshal(f.Name) // a string always encodes
-		text = appendSample(append(append(text, name...), ':'), f.Type)
+		text = e.appendSample(append(append(text, name...), ':'), f.Type, append(path, f.Name))
 	}
 	return append(text, '}')
 }

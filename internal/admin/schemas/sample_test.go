@@ -14,6 +14,15 @@ func TestSampleIsAValue(t *testing.T) {
 			{"name":"note","type":["null","string"]}]}`},
 		`{"id":0,"tags":[]}`:       {Type: schema.Protobuf, Text: `syntax = "proto3"; message R { int64 id = 1; repeated string tags = 3; }`},
 		`{"buyer":{"paid":false}}`: {Type: schema.JSON, Text: `{"type":"object","properties":{"buyer":{"type":"object","properties":{"paid":{"type":"boolean"}}}}}`},
+
+		`{"id":0,"unit":"EUR","state":"PAID","to":{"zip":"","floor":3},"tags":["a"]}`: {Type: schema.Avro, Text: `{"type":"record","name":"R","fields":[{"name":"id","type":"double"},
+			{"name":"unit","type":["string","null"],"default":"EUR"},{"name":"state","type":{"type":"enum","name":"S","symbols":["NEW","PAID"]},"default":"PAID"},
+			{"name":"to","type":{"type":"record","name":"A","fields":[{"name":"zip","type":"string"},{"name":"floor","type":"int","default":3}]}},
+			{"name":"tags","type":{"type":"array","items":"string"},"default":["a"]}]}`},
+		`{"n":7,"to":{"state":"PAID","zip":""}}`: {Type: schema.Protobuf, Text: `syntax = "proto2"; message R { optional int32 n = 1 [default = 7]; optional A to = 2; }
+			message A { enum S { NEW = 0; PAID = 1; } optional S state = 1 [default = PAID]; optional string zip = 2; }`},
+		`{"buyer":{"n":1.5,"unit":"EUR"}}`: {Type: schema.JSON, Text: `{"type":"object","properties":{"buyer":{"$ref":"#/definitions/b"}},
+			"definitions":{"b":{"type":"object","properties":{"n":{"type":"number","default":1.5},"unit":{"type":"string","default":"EUR"}}}}}`},
 	} {
 		parsed, err := formats.Parse(source)
 		if err != nil {
