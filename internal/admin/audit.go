@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,22 +29,28 @@ const AuditPageSize = 2000
 // Audit returns the newest entries of the audit trail that a filter selects and the client may see.
 // It returns limit of them, or all if that is 0, and any more that have the time of the last.
 func (c *Cluster) Audit(ctx context.Context, f audit.Filter, limit int) (AuditPage, error) {
-	all := AuditPage{Entries: []audit.Entry{}, More: true}
-	for all.More && (limit == 0 || len(all.Entries) < limit) {
-		size := AuditPageSize
-		if limit > 0 {
-			size = min(size, limit-len(all.Entries))
-		}
+	all, sanitized := AuditPage{Entries: []audit.Entry{}}, f.Sanitized()
+	isFull := func() bool { return limit > 0 && len(all.Entries) >= limit }
+	for size := min(cmp.Or(limit, AuditPageSize), AuditPageSize); ; size = AuditPageSize {
 		page, err := c.auditPage(ctx, f, size)
 		if err != nil {
 			return AuditPage{}, err
 		}
-		all.Entries, all.More = append(all.Entries, page.Entries...), page.More && len(page.Entries) > 0
-		if all.More {
-			f.Until = page.Entries[len(page.Entries)-1].Time
+		for _, e := range page.Entries {
+			switch {
+			case !sanitized.Matches(&e): // the controller lacks a field of the filter
+			case isFull() && !e.Time.Equal(all.Entries[len(all.Entries)-1].Time):
+				all.More = true
+				return all, nil
+			default:
+				all.Entries = append(all.Entries, e)
+			}
 		}
+		if all.More = page.More && len(page.Entries) > 0; !all.More || isFull() {
+			return all, nil
+		}
+		f.Until = page.Entries[len(page.Entries)-1].Time
 	}
-	return all, nil
 }
 
 func (c *Cluster) auditPage(ctx context.Context, f audit.Filter, size int) (page AuditPage, _ error) {

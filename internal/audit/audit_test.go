@@ -71,8 +71,8 @@ func TestFilter(t *testing.T) {
 	e := audit.New(audit.Delete, audit.Topic, "shop.orders")
 	e.Time, e.Principal = at, "User:vera"
 	for want, filters := range map[bool][]audit.Filter{
-		true:  {{}, {User: "vera"}, {User: "User:vera"}, {User: "v*"}, {Resource: "shop.*"}, {Topic: "shop.orders"}, {Type: audit.Topic}, {Since: at, Until: at.Add(1)}},
-		false: {{User: "ver"}, {Resource: "shop."}, {Topic: "search*"}, {Type: audit.Group}, {Since: at.Add(1)}, {Until: at}, {SignIns: true}},
+		true:  {{}, {User: "vera"}, {User: "User:vera"}, {User: "v*"}, {Resource: "shop.*"}, {Topic: "shop.orders"}, {Type: audit.Topic}, {Action: "delete"}, {Search: "P.ORD"}, {Since: at, Until: at.Add(1)}},
+		false: {{User: "ver"}, {Resource: "shop."}, {Topic: "search*"}, {Type: audit.Group}, {Action: "del"}, {Search: "vera"}, {Since: at.Add(1)}, {Until: at}, {SignIns: true}},
 	} {
 		for _, f := range filters {
 			if f.Matches(&e) != want {

@@ -15,6 +15,10 @@ type Filter struct {
 	Resource string `json:"resource,omitempty"`
 	Topic    string `json:"topic,omitempty"`
 	Type     Type   `json:"resource_type,omitempty"`
+	// Action is that of the entries, and Search a part of their resource's name, in either case. A
+	// controller may not know these two, so its client checks them again.
+	Action string `json:"action,omitempty"`
+	Search string `json:"search,omitempty"`
 	// The entries are from Since on, and before Until.
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
@@ -25,6 +29,7 @@ type Filter struct {
 // Sanitized returns the filter with its names as [Entry.Sanitized] writes them.
 func (f Filter) Sanitized() Filter {
 	f.User, f.Resource, f.Topic = sanitize(f.User), sanitize(f.Resource), sanitize(f.Topic)
+	f.Action, f.Search = sanitize(f.Action), sanitize(f.Search)
 	return f
 }
 
@@ -32,6 +37,8 @@ func (f Filter) Sanitized() Filter {
 func (f *Filter) Matches(e *Entry) bool {
 	return e.IsChange() != f.SignIns && (f.Type == "" || f.Type == e.Type) &&
 		!e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until)) &&
+		(f.Action == "" || strings.EqualFold(f.Action, e.Action)) &&
+		(f.Search == "" || strings.Contains(strings.ToLower(e.Resource), strings.ToLower(f.Search))) &&
 		matches(f.Resource, e.Resource) && matches(f.Topic, e.Topic) &&
 		(matches(f.User, e.Principal) || matches(f.User, strings.TrimPrefix(e.Principal, auth.UserType+":")))
 }

@@ -30,6 +30,8 @@ func (a *app) auditTrail() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&flags.filter.User, "user", "", "list only the entries of this `user`; a final * matches any rest")
 			f.StringVar(&flags.filter.Resource, "resource", "", "list only the resources with this `name`; a final * matches any rest")
+			f.StringVar(&flags.filter.Search, "search", "", "list only the resources that have this `text` in their name, in upper or lower case")
+			f.StringVar(&flags.filter.Action, "action", "", "list only this `action`, such as create, alter or delete")
 			f.StringVar(&flags.filter.Topic, "topic", "", "list only this `topic`, with its ACLs, subjects and tables; a final * matches any rest")
 			f.StringVar(&flags.kind, "type", "", "list only resources of this `type`: "+strings.Join(auditTypes(), ", "))
 			f.StringVar(&flags.since, "since", "", "list entries from this `time` on, such as 2026-01-02T15:04:05Z, or 7d for seven days ago")

@@ -20,7 +20,7 @@ import (
 func auditPage(a *asked) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		f := audit.Filter{User: q.Get("user"), Resource: q.Get("resource"), Topic: q.Get("topic"), Type: audit.Type(q.Get("resource_type")), SignIns: q.Get("sign_ins") == "true"}
+		f := audit.Filter{User: q.Get("user"), Action: q.Get("action"), Search: q.Get("search"), Resource: q.Get("resource"), Topic: q.Get("topic"), Type: audit.Type(q.Get("resource_type")), SignIns: q.Get("sign_ins") == "true"}
 		if f.Type != "" && !slices.Contains(audit.Types, f.Type) {
 			refuse(w, http.StatusBadRequest, fmt.Errorf("resource_type must be one of %v", audit.Types))
 			return
