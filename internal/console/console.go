@@ -341,7 +341,7 @@ func (s *Server) opened(o Options) http.Handler {
 	for path, h := range files() {
 		mux.Handle("GET "+path, onlyAt(o.Hosts, h))
 	}
-	return secure(o.Proxy.resolve(g.onlyVisitors(mux)))
+	return secure(o.Proxy.resolve(g.onlyVisitors(withDotNames(mux))))
 }
 
 // plain answers "ok" with status 200, or "not ok" with status 503 if check fails. The details

@@ -3,7 +3,7 @@
 'use strict';
 
 // schemasView is the screen of /schemas and /schemas/subject. They refresh seldom, since each row takes requests to the registry.
-function schemasView() { return { ...location.pathname === '/schemas' ? subjectsView() : subjectView(), interval: 10000 }; }
+function schemasView() { return { ...location.pathname === '/schemas' ? subjectsView() : subjectView(), interval: 6000 }; }
 
 // ---- all subjects ----
 // The node filters and pages, since there may be 100,000 subjects. So each letter of a filter makes a new
@@ -26,7 +26,9 @@ function subjects({ answer: said, off, total, matches, offset, limit, subjects: 
       h('span.quiet', matches > limit && `${count(offset + 1)} to ${count(offset + list.length)} of `, plural(matches, 'subject')),
       matches > limit && h('nav.pager', { 'aria-label': 'Pages of subjects' }, offset > 0 && page('Previous', Math.max(0, offset - limit)), offset + limit < matches && page('Next', offset + limit))),
     list.length > 0 && subjectsTable(list),
-    !list.length && h('p.empty', total ? 'No subject has this in its name.' : ['Serializers register their schemas, and so does ', command('ottla schema register orders-value order.avsc')]),
+    !list.length && total > 0 && h('p.empty', 'No subject has this in its name.'),
+    h('p.note', 'The console does not change schemas. Serializers register theirs, and so does ', command('ottla schema register orders-value order.avsc'),
+      '. For another registry than the cluster’s own, add ', h('code', '--registry URL'), '.'),
   ];
 }
 

@@ -25,3 +25,24 @@ func TestSignInPageHasText(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+// TestChallenge: programs get a Basic challenge anywhere, and browsers only at the sign-in page.
+func TestChallenge(t *testing.T) {
+	g := &gate{closed: always, users: fakeUsers{valid: func() bool { return false }}}
+	for who, c := range map[string]struct {
+		header           http.Header
+		scheme, location string
+	}{
+		"curl":       {http.Header{"Accept": {"*/*"}}, "Basic", ""},
+		"PowerShell": {http.Header{"User-Agent": {"Mozilla/5.0 PowerShell/7.5"}}, "Basic", ""},
+		"a script":   {http.Header{"Accept": {"*/*"}, "Accept-Language": {"en"}}, "Bearer", ""},
+		"a link":     {http.Header{"Accept": {"text/html"}, "Accept-Language": {"en"}}, "Bearer", "/sign-in?next=%2Ftopics%2Ft"},
+	} {
+		r, w := httptest.NewRequest(http.MethodGet, "https://localhost/topics/t", nil), httptest.NewRecorder()
+		r.Header = c.header
+		g.onlyVisitors(http.NotFoundHandler()).ServeHTTP(w, r)
+		if !strings.HasPrefix(w.Header().Get("WWW-Authenticate"), c.scheme) || w.Header().Get("Location") != c.location {
+			t.Errorf("%s gets %d %v", who, w.Code, w.Header())
+		}
+	}
+}

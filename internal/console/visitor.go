@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -175,10 +176,14 @@ func (g *gate) identify(ctx context.Context, r *http.Request, signedOut bool) (i
 
 const basicChallenge = `Basic realm="ottla", charset="UTF-8"`
 
-// challenge responds to a request that has not authenticated. A browser that is to see the sign-in
-// page gets no Basic challenge, at which it would ask for a password.
+// challenge responds to a request that has not authenticated. A browser asks for a password at a
+// Basic challenge, so it gets one only at signInPath. That is in the root directory, so the browser
+// then sends the password with all its requests, without a further challenge (RFC 7617, 2.2).
 func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
-	if !rebinding.IsBrowser(r) || g.sso == nil && !hasSignedOut(r) {
+	opensPage := strings.Contains(r.Header.Get("Accept"), "text/html")
+	hasSignInPage := g.sso != nil || hasSignedOut(r)
+	// PowerShell calls itself Mozilla and waits for a challenge, but names no language.
+	if !rebinding.IsBrowser(r) || !hasSignInPage && r.Header.Get("Accept-Language") == "" {
 		w.Header().Set("WWW-Authenticate", basicChallenge)
 		refuseVisitor(w, r, http.StatusUnauthorized, why)
 		return
@@ -187,13 +192,15 @@ func (g *gate) challenge(w http.ResponseWriter, r *http.Request, why error) {
 		why = errors.New("this console requires you to sign in")
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="ottla"`)
-	switch {
+	switch next := localPath(r.URL.RequestURI()); {
 	case !rebinding.IsOwnName(g.hosts, r):
 		refuseName(w, r)
-	case strings.Contains(r.Header.Get("Accept"), "text/html"):
-		g.showSignIn(w, http.StatusUnauthorized, localPath(r.URL.RequestURI()), why.Error())
-	default:
+	case !opensPage:
 		refuseVisitor(w, r, http.StatusUnauthorized, why)
+	case hasSignInPage:
+		g.showSignIn(w, http.StatusUnauthorized, next, why.Error())
+	default:
+		redirect(w, signInPath+"?next="+url.QueryEscape(next))
 	}
 }
 

@@ -48,7 +48,7 @@ func (p *Pages) Subjects(ctx context.Context, filter string, offset int) (Subjec
 		return page, nil
 	}
 	if err != nil {
-		return page, err
+		return page, fmt.Errorf("the schema registry: %w", err)
 	}
 	names, filter = only(names, func(name string) bool { return p.seesSubject(ctx, name) }), strings.ToLower(filter)
 	page.Total, page.Answer = len(names), p.aboutSubjects(len(names))
