@@ -6,6 +6,7 @@ package browser
 
 import (
 	"crypto/rand"
+	"os"
 	"strings"
 	"testing"
 
@@ -17,7 +18,13 @@ import (
 	"ottla/internal/admin"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if config := os.Getenv(nodeVariable); config != "" {
+		runNode(config)
+		return
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // start starts a broker, and closes it when the test ends.
 func start(t *testing.T, properties map[string]string) *ottla.Broker {
