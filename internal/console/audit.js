@@ -12,7 +12,7 @@ window.auditView = () => {
 };
 
 function auditPage({ answer: said, entries, more }, query) {
-  const text = (name, label, more) => h('label', label, ' ', h('input', { name, type: 'text', autocomplete: 'off', spellcheck: 'false', placeholder: 'name, or prefix*', value: query.get(name), ...more }));
+  const text = (name, label, more) => h('label', label, ' ', h('input', { name, type: 'text', autocomplete: 'off', spellcheck: 'false', placeholder: 'name, prefix*', value: query.get(name), ...more }));
   const when = (name, label) => h('label', label, ' ', h('input', { name, type: 'datetime-local', step: 1, value: localTime(query.get(name)) }));
   const choice = (name, label, options) => h('label', label, ' ', h('select', { name }, options.map(([value, words]) => h('option', { value, selected: value === (query.get(name) ?? '') }, words))));
   const older = new URLSearchParams(query);
@@ -21,7 +21,7 @@ function auditPage({ answer: said, entries, more }, query) {
     title('Audit'), answer(said),
     h('form.bar', { id: 'audit-filter', 'data-key': location.search }, choice('sign_ins', 'Show', [['', 'changes'], ['true', 'sign-ins']]), text('user', 'User'),
       text('action', 'Action', { placeholder: 'any', list: 'audit-actions' }), h('datalist', { id: 'audit-actions' }, [...new Set([...auditActions, ...entries.map(e => e.action)])].map(value => h('option', { value }))),
-      text('resource', 'Resource', { placeholder: 'part, or prefix*', value: query.get('resource') ?? query.get('search') }), query.get('topic') && text('topic', 'Topic'),
+      text('resource', 'Resource', { placeholder: 'part, prefix*', value: query.get('resource') ?? query.get('search') }), query.get('topic') && text('topic', 'Topic'),
       choice('resource_type', 'Type', [['', 'any'], ...auditTypes.map(t => [t, t])]), when('since', 'From'), when('until', 'Before'), h('button', { type: 'submit' }, 'Filter')),
     entries.length > 0 && auditTable(entries),
     more && h('p.do', h('a.button', { href: `/audit?${older}` }, 'Older entries')),

@@ -120,12 +120,14 @@ func (g *gate) admit(w http.ResponseWriter, r *http.Request, next http.Handler) 
 		refuseVisitor(w, r, http.StatusServiceUnavailable, err)
 		return
 	}
-	if err != nil {
+	// A node that lacks the ACLs also lacks the SCRAM users, and a browser forgets a password that
+	// is refused.
+	visitor := g.users.Visitor(who.user, who.member, senderOf(r).address.String())
+	if _, _, hasPassword := r.BasicAuth(); err != nil && !(hasPassword && visitor.Pending()) {
 		g.challenge(w, r, err)
 		return
 	}
-	visitor := g.users.Visitor(who.user, who.member, senderOf(r).address.String())
-	if visitor.Pending() {
+	if err != nil || visitor.Pending() {
 		refuseVisitor(w, r, http.StatusServiceUnavailable, errors.New("the node is starting, and admits only super users until it has loaded the ACLs"))
 		return
 	}

@@ -56,12 +56,14 @@ func always() bool { return true }
 // TestVisitWhileStarting: a right password is not refused as wrong, or for want of an ACL, while
 // the ACLs are unknown.
 func TestVisitWhileStarting(t *testing.T) {
-	g := &gate{closed: always, users: fakeUsers{user: user{pending: true}, valid: always}}
-	r, w := httptest.NewRequest(http.MethodGet, "https://localhost/metrics", nil), httptest.NewRecorder()
-	r.SetBasicAuth("eve", "secret")
-	g.onlyVisitors(http.NotFoundHandler()).ServeHTTP(w, r)
-	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "starting") {
-		t.Errorf("status %d: %s", w.Code, w.Body)
+	for _, isLoaded := range []bool{true, false} { // the user
+		g := &gate{closed: always, users: fakeUsers{user: user{pending: true}, valid: func() bool { return isLoaded }}}
+		r, w := httptest.NewRequest(http.MethodGet, "https://localhost/metrics", nil), httptest.NewRecorder()
+		r.SetBasicAuth("eve", "secret")
+		g.onlyVisitors(http.NotFoundHandler()).ServeHTTP(w, r)
+		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "starting") {
+			t.Errorf("status %d: %s", w.Code, w.Body)
+		}
 	}
 }
 

@@ -120,6 +120,7 @@ func TestBackAfterSigningOut(t *testing.T) {
 		chromedp.Evaluate[chromedp.Void](`void acts.signOut()`), waitUntil("sign-in page", `location.pathname === '/' && !window.refresh && document.querySelector('h1') !== null`),
 		chromedp.Evaluate[chromedp.Void](`history.back()`), waitUntil("earlier page", `location.pathname.endsWith('/records')`), waitFor("You have signed out."))
 	lacks(t, ctx, "a secret order", "failed")
+	prompt.answer("vera", "first") // the browser has forgotten the password that was refused
 	// chromedp finds no element in a page that the browser has restored.
 	do(t, ctx, tabTo("Sign in"), enter, waitFor("a secret order"))
 }
