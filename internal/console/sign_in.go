@@ -46,6 +46,11 @@ func (g *gate) signIn(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	signedOutCookie.delete(w, r)
+	if _, _, ok := r.BasicAuth(); ok {
+		// This drops a user:password@ from the address. With one, a browser waits for a challenge
+		// at each request, and would be led here again.
+		next = "//" + r.Host + next
+	}
 	redirect(w, next)
 }
 
