@@ -1,7 +1,7 @@
 // The page of transactional ids, each with its last transaction.
 'use strict';
 
-const transactionsView = () => ({ title: 'Transactions', path: '/transactions', draw: transactions, cli: 'ottla txn list' });
+window.transactionsView = () => ({ title: 'Transactions', path: '/transactions', draw: transactions, cli: 'ottla txn list' });
 
 function transactions({ answer: said, transactions: every, truncated }) {
   const wanted = word('transactions').trim();
