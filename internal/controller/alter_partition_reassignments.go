@@ -123,8 +123,27 @@ func (t *turn) beginReassignment(c *change, p *metadata.Partition, target []int3
 	current := without(p.Replicas, without(p.Adding, stay...)...)
 	c.removing = without(current, target...)
 	c.adding = without(target, without(p.Replicas, p.Adding...)...)
-	c.replicas = append(slices.Clone(target), c.removing...)
+	c.replicas = interleave(target, current, c.removing)
 	return nil
+}
+
+// interleave returns the replicas during a reassignment. Without the removed ones they are the
+// target. Each removed one precedes the replicas that stay and came after it, so that a
+// cancellation restores the order, unless the target reorders those that stay. Kafka appends the
+// removed ones, and so a cancellation changes the preferred leader.
+func interleave(target, current, removing []int32) []int32 {
+	replicas := slices.Clone(target)
+	for i, id := range current {
+		if !slices.Contains(removing, id) {
+			continue
+		}
+		at := slices.IndexFunc(replicas, func(r int32) bool { return slices.Contains(current[i+1:], r) })
+		if at < 0 {
+			at = len(replicas)
+		}
+		replicas = slices.Insert(replicas, at, id)
+	}
+	return replicas
 }
 
 // listPartitionReassignments lists the reassignments in progress.

@@ -230,14 +230,18 @@ func (c *change) elect(r *records.PartitionChangeRecord) {
 
 // choose returns the leader, and whether it may lack acknowledged records.
 func (c *change) choose() (leader int32, unclean bool) {
-	if c.mode == electPreferred && len(c.replicas) > 0 && slices.Contains(c.isr, c.replicas[0]) && c.mayLead(c.replicas[0]) {
-		return c.replicas[0], false
+	preferred := c.replicas
+	if len(c.removing) > 0 { // those come last
+		preferred = append(without(c.replicas, c.removing...), within(c.replicas, c.removing)...)
+	}
+	if c.mode == electPreferred && len(preferred) > 0 && slices.Contains(c.isr, preferred[0]) && c.mayLead(preferred[0]) {
+		return preferred[0], false
 	}
 	if c.was.Leader != metadata.NoLeader && slices.Contains(c.replicas, c.was.Leader) && c.clean(c.was.Leader) {
 		return c.was.Leader, false
 	}
 	for _, good := range [][]int32{c.isr, c.elr} {
-		if candidates := slices.DeleteFunc(within(c.replicas, good), func(id int32) bool { return !c.clean(id) }); len(candidates) > 0 {
+		if candidates := slices.DeleteFunc(within(preferred, good), func(id int32) bool { return !c.clean(id) }); len(candidates) > 0 {
 			return readiest(candidates, c.readiness), false
 		}
 	}

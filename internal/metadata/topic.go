@@ -83,10 +83,13 @@ type Partition struct {
 // Reassigning reports whether a reassignment of the partition is under way.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
-// PreferredLeader returns the first replica, or NoLeader.
+// PreferredLeader returns the first replica that no reassignment removes, or NoLeader.
 func (p *Partition) PreferredLeader() int32 {
 	if len(p.Replicas) == 0 {
 		return NoLeader
+	}
+	if i := slices.IndexFunc(p.Replicas, func(id int32) bool { return !slices.Contains(p.Removing, id) }); i > 0 {
+		return p.Replicas[i]
 	}
 	return p.Replicas[0]
 }
