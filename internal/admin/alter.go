@@ -90,7 +90,7 @@ func (c *Cluster) Alter(ctx context.Context, r Resource, values map[string]strin
 func (r Resource) withoutEffect(values map[string]string) (notes []string) {
 	for _, k := range config.Keys(r.Kind) {
 		if _, set := values[k.Name]; set && (k.State == config.Ignored || k.State == config.NotYet) {
-			notes = append(notes, fmt.Sprintf("%s has no effect in ottla: %s", k.Name, k.Why))
+			notes = append(notes, fmt.Sprintf("the setting %s has no effect in ottla: %s", k.Name, k.Why))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -99,7 +99,7 @@ func (r Resource) withoutEffect(values map[string]string) (notes []string) {
 			if near != "" {
 				near = "; " + near
 			}
-			notes = append(notes, fmt.Sprintf("%s has no effect: it is not a broker configuration key%s", name, near))
+			notes = append(notes, fmt.Sprintf("the setting %s has no effect: it is not a broker configuration key%s", name, near))
 		}
 	}
 	return notes

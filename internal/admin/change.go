@@ -139,10 +139,11 @@ func (c *Cluster) AddPartitions(ctx context.Context, p PartitionsAdded) error {
 	return Failed(what, r.Err, r.ErrMessage, hint)
 }
 
-// A Deleted is a topic or group that was deleted.
+// A Deleted is a topic, group or user that was, or with DryRun would be, deleted.
 type Deleted struct {
 	Name    string `json:"name"`
 	Missing bool   `json:"missing" doc:"it did not exist, and --if-exists was given"`
+	DryRun  bool   `json:"dry_run,omitempty"`
 }
 
 // DeleteTopics deletes topics with all their records. It returns an error for each that it was

@@ -72,6 +72,10 @@ func (c *Cluster) DeadLetterTopics(ctx context.Context, group string) (topics []
 // DeadLettersFrom returns the failed jobs of topics that built-in dead-letter topics hold.
 func (c *Cluster) DeadLettersFrom(ctx context.Context, sources []string) ([]DeadLetters, error) {
 	all, err := c.admin.ListTopicsWithInternal(ctx)
+	return c.deadLettersFrom(ctx, all, sources), Failed("list topics", err, "", "")
+}
+
+func (c *Cluster) deadLettersFrom(ctx context.Context, all kadm.TopicDetails, sources []string) []DeadLetters {
 	var topics []string
 	for name := range all {
 		id, ok := records.DeadLetterSource(name)
@@ -79,7 +83,7 @@ func (c *Cluster) DeadLettersFrom(ctx context.Context, sources []string) ([]Dead
 			topics = append(topics, name)
 		}
 	}
-	return c.builtInDeadLetters(ctx, topics), Failed("list topics", err, "", "")
+	return c.builtInDeadLetters(ctx, topics)
 }
 
 // builtInDeadLetters counts the letters in built-in dead-letter topics, and returns the topics that

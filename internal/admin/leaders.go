@@ -126,8 +126,6 @@ func (s *leaders) byTopic() map[string]protocol.DescribeReplicasResponsePartitio
 
 // diskBytes returns by topic what its replicas take on the disks of all brokers that answer.
 func (c *Cluster) diskBytes(ctx context.Context, topics []kadm.TopicDetail) map[string]int64 {
-	ctx, cancel := context.WithTimeout(ctx, c.wait)
-	defer cancel()
 	wanted := kadm.TopicsSet{}
 	for _, t := range topics {
 		wanted.Add(t.Topic, t.Partitions.Numbers()...)
@@ -136,10 +134,7 @@ func (c *Cluster) diskBytes(ctx context.Context, topics []kadm.TopicDetail) map[
 	if len(wanted) == 0 || c.wasDeniedDescribe() {
 		return sizes // nothing asked for is everything
 	}
-	brokers, _ := c.admin.DescribeAllLogDirs(ctx, wanted) // sizes are an extra
-	brokers.Each(func(d kadm.DescribedLogDir) {
-		d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
-	})
+	c.eachReplica(ctx, wanted, func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
 	return sizes
 }
 

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -97,23 +98,34 @@ func (c *Cluster) AlterQuotas(ctx context.Context, whose Quota, ops []kadm.Alter
 	}
 	answers, err := alter(ctx, []kadm.AlterClientQuotaEntry{{Entity: whose.entity(), Ops: ops}})
 	if err != nil {
-		return Failed("change the quota", err, "", "")
+		return Failed("change the quota of "+whose.Whose(), err, "", "")
 	}
 	for _, r := range answers {
 		if r.Err != nil {
-			return Failed("change the quota", r.Err, r.ErrMessage, "ottla quota set --help lists the quota keys")
+			return Failed("change the quota of "+whose.Whose(), r.Err, r.ErrMessage, "ottla quota set --help lists the quota keys")
 		}
 	}
 	return nil
 }
 
-// ParseLimit reads the value of a quota: a number, a percentage, or what [ParseRate] reads.
-func ParseLimit(text string) (float64, error) {
-	if n, err := strconv.ParseFloat(strings.TrimSpace(strings.TrimSuffix(strings.TrimSuffix(text, "/s"), "%")), 64); err == nil {
+// ParseLimit reads the value of a quota with a key: a number, which may have the key's unit. The
+// error says how to write it.
+func ParseLimit(key, text string) (float64, error) {
+	unit, parse, example := "/s", ParseCount, "a number for each second, such as 50"
+	switch {
+	case key == "request_percentage":
+		unit, example = "%", "a percentage of one thread's time, such as 50"
+	case strings.HasSuffix(key, "_byte_rate"):
+		parse, example = ParseRate, "bytes a second, such as 10MiB"
+	}
+	number := strings.TrimSpace(strings.TrimSuffix(text, unit))
+	if n, err := strconv.ParseFloat(number, 64); err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) {
 		return n, nil
 	}
-	n, err := ParseRate(text)
-	return float64(n), err
+	if n, err := parse(number); err == nil && !strings.EqualFold(number, "NaN") {
+		return float64(n), nil
+	}
+	return 0, invalid("%s cannot be %q; write %s", key, text, example)
 }
 
 // ParseRate reads bytes a second: a size with a unit, such as 10MiB or 50 MB/s, or what

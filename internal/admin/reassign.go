@@ -20,9 +20,6 @@ type Reassignment struct {
 	To        []int32 // the preferred leader first; empty cancels the reassignment in progress
 }
 
-// Shrinks reports whether the partition ends up with fewer replicas.
-func (r Reassignment) Shrinks() bool { return len(r.To) > 0 && len(r.To) < len(r.From) }
-
 // PlanReassignments returns the reassignments that put the partitions in set on the brokers to,
 // sorted by topic and partition. Without brokers they cancel the reassignments in progress. set
 // must list its partitions: see [WholeTopics].

@@ -20,12 +20,31 @@ func (c *Cluster) ResetOffsets(ctx context.Context, group string, share bool, of
 	return Failed("commit offsets of group "+group, err, "", GroupHint(err, group))
 }
 
-// resetOffsets returns a result for each of the offsets. It builds the request itself, since kadm
-// cannot mark one as administrative.
+// resetOffsets returns a result for each of the offsets.
 func (c *Cluster) resetOffsets(ctx context.Context, group string, share bool, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
 	if share {
 		return c.alterStartOffsets(ctx, group, offsets)
 	}
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = group
+	protocol.MarkAdministrative(&req.UnknownTags)
+	return c.commit(ctx, req, offsets)
+}
+
+// CommitAsMember is [Cluster.CommitOffsets] for a member of a classic group.
+func (c *Cluster) CommitAsMember(ctx context.Context, group, member string, generation int32, offsets kadm.Offsets) error {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group, req.MemberID, req.Generation = group, member, generation
+	resp, err := c.commit(ctx, req, offsets)
+	if err == nil {
+		err = resp.Error()
+	}
+	return Failed("commit offsets of group "+group, err, "", "")
+}
+
+// commit sends offsets in a request, and returns a result for each. kadm can neither mark a request
+// nor name a member.
+func (c *Cluster) commit(ctx context.Context, req *kmsg.OffsetCommitRequest, offsets kadm.Offsets) (kadm.OffsetResponses, error) {
 	results := kadm.OffsetResponses{}
 	if len(offsets) == 0 {
 		return results, nil
@@ -34,9 +53,7 @@ func (c *Cluster) resetOffsets(ctx context.Context, group string, share bool, of
 	if err != nil {
 		return nil, err
 	}
-	req, names := kmsg.NewPtrOffsetCommitRequest(), map[kadm.TopicID]string{}
-	req.Group = group
-	protocol.MarkAdministrative(&req.UnknownTags)
+	names := map[kadm.TopicID]string{}
 	for topic, partitions := range offsets {
 		t := kmsg.OffsetCommitRequestTopic{Topic: topic, TopicID: m.Topics[topic].ID}
 		for id, o := range partitions {

@@ -25,7 +25,9 @@ type Seek struct {
 	End       int64  `json:"end_offset"`
 	DryRun    bool   `json:"dry_run,omitempty"`
 
-	share bool // the group is a share group, or is to become one
+	share   bool // the group is a share group, or is to become one
+	exists  bool // the group
+	clamped bool // the goal is beyond the start or the end
 }
 
 // A SeekGoal says where a group is to go.
@@ -39,6 +41,8 @@ type SeekGoal struct {
 	OnlyLook bool
 	// MustExist makes a group that does not exist an error. Otherwise the seek creates it.
 	MustExist bool
+	// Offsets are those of an earlier plan with this goal; may be nil.
+	Offsets PlannedOffsets
 }
 
 // SeekFrom says what a SeekGoal starts out from.
@@ -51,11 +55,11 @@ const (
 	SeekFile
 )
 
-// PlanSeek returns the new offset of each partition in set. If set is nil, it takes the partitions
+// seeks returns the new offset of each partition in set. If set is nil, it takes the partitions
 // for which the group has committed an offset. A topic without partitions stands for all of them,
-// which PlanSeek adds to set. Nothing changes yet. A group with members is an error, unless the
+// which seeks adds to set. Nothing changes yet. A group with members is an error, unless the
 // goal is OnlyLook.
-func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet, goal SeekGoal) ([]Seek, error) {
+func (c *Cluster) seeks(ctx context.Context, group string, set kadm.TopicsSet, goal SeekGoal) ([]Seek, error) {
 	listed, err := idle(ctx, c.admin, group)
 	groupType := listed.GroupType
 	if err != nil && !(goal.OnlyLook && errors.Is(err, kerr.NonEmptyGroup)) {
@@ -87,7 +91,7 @@ func (c *Cluster) PlanSeek(ctx context.Context, group string, set kadm.TopicsSet
 	var plan []Seek
 	for _, t := range set.Sorted() {
 		for _, partition := range t.Partitions {
-			s := Seek{Group: group, Topic: t.Topic, Partition: partition, Before: -1, share: share}
+			s := Seek{Group: group, Topic: t.Topic, Partition: partition, Before: -1, share: share, exists: listed.Group != ""}
 			if o, ok := committed.Lookup(t.Topic, partition); ok {
 				s.Before = o.At
 			}
@@ -172,6 +176,10 @@ func (s *Seek) aim(l Landmarks, goal SeekGoal) error {
 		rule = StartRule{"at", o.At}
 	}
 	s.After = rule.From(s.Start, s.End, after)
+	s.clamped = rule.Kind == "at" && s.After != rule.N || rule.Kind == "time" && s.After == s.End
+	if planned, ok := goal.Offsets[s.Topic][s.Partition]; ok {
+		s.After = min(max(planned, s.Start), s.End)
+	}
 	return nil
 }
 

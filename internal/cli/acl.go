@@ -19,8 +19,6 @@ func (a *app) acls() *cobra.Command {
 		a.aclList(), a.aclCreate(), a.aclDelete(), a.aclCheck()))
 }
 
-func aclLine(l admin.ACL) (name, line string) { return l.String(), l.String() }
-
 var aclListing = listing[admin.ACL]{
 	columns: []column[admin.ACL]{
 		{title: "RESOURCE", cell: func(l admin.ACL) string { return strings.ToLower(l.Type) + " " + l.Resource }},

@@ -2,17 +2,17 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/auth/acl"
-	"ottla/internal/base/humanize"
 )
 
 // newACLs has the flags of `acl create`.
@@ -41,43 +41,26 @@ func (a *app) aclCreate() *cobra.Command {
 			f.BoolVar(&n.producer, "producer", false, "the ACLs that a producer needs for --topic and --transactional-id")
 			f.BoolVar(&n.consumer, "consumer", false, "the ACLs that a consumer needs for --topic and --group")
 			f.BoolVar(&n.idempotent, "idempotent", false, "with --producer, add the IdempotentWrite permission that clusters before Kafka 2.8 require")
-			f.BoolVar(&a.dryRun, "dry-run", false, "show what would be created, and create nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, _ []string) error {
 			wanted, err := n.acls()
 			if err != nil {
 				return err
 			}
-			for _, who := range slices.Concat(n.allow, n.deny) {
-				if err := a.checkPrincipal(who); err != nil {
-					return err
-				}
-			}
-			if a.dryRun {
-				a.note("dry run: nothing changed")
-				return lines(a, wanted, aclLine)
-			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			created, err := a.ask(client).CreateACLs(ctx, wanted)
-			return errors.Join(err, lines(a, created, aclLine))
+			return planned[[]admin.ACL]{
+				plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.ACL], error) { return p.CreateACLs(wanted) },
+				show: a.showACLs("", "would "),
+			}.run(ctx, a)
 		},
 	})
 }
 
-// checkPrincipal refuses a misspelt user, and warns of a type that ottla gives to no client.
-func (a *app) checkPrincipal(who string) error {
-	principal := admin.Principal(who)
-	if err := admin.CheckPrincipal(principal); err != nil {
-		return usagef("%s", err)
+// showACLs returns a function that prints ACLs, each after the words for what was or would be done.
+func (a *app) showACLs(did, would string) func([]admin.ACL) error {
+	return func(acls []admin.ACL) error {
+		return lines(a, acls, func(l admin.ACL) (string, string) { return l.String(), a.tense(did, would) + l.String() })
 	}
-	if p, _ := acl.ParsePrincipal(principal); p.Type != auth.UserType && p.Type != auth.GroupType {
-		a.note("principal %q matches no client: in ottla, all principals have the type User or Group; a user of that name is %q", principal, auth.UserType+":"+principal)
-	}
-	return nil
 }
 
 // acls returns an ACL for each combination that the flags ask for.
@@ -181,8 +164,8 @@ func (n *newACLs) grants() (out []grant, err error) {
 
 func (a *app) aclDelete() *cobra.Command {
 	var t aclTarget
-	var who string
-	var guard ownGuard
+	var who, permission, host string
+	var force bool
 	var operations []string
 	return a.leaf(leaf{
 		use: "delete", short: "Delete the ACLs of a principal or a resource.",
@@ -192,12 +175,17 @@ func (a *app) aclDelete() *cobra.Command {
 			t.flags(f, "any literal prefixed match")
 			f.StringVar(&who, "principal", "", "only ACLs of this `principal`, such as alice or User:alice")
 			f.StringSliceVar(&operations, "operation", nil, "only ACLs for these `operations`")
-			guard.flag(f, "ACLs")
+			f.StringVar(&permission, "permission", "any", "only ACLs with this permission: any, allow, deny")
+			f.StringVar(&host, "host", "", "only ACLs for exactly this `host`, which may be *")
+			forceFlag(f, &force, "ACLs")
 			a.changes(f)
 		},
 		run: func(ctx context.Context, _ []string) error {
 			pattern, err := t.patternType("any", "literal", "prefixed", "match")
 			if err != nil {
+				return err
+			}
+			if err := oneOf("--permission", strings.ToLower(permission), []string{"any", "allow", "deny"}); err != nil {
 				return err
 			}
 			if who == "" && len(t.resources()) == 0 {
@@ -214,39 +202,20 @@ func (a *app) aclDelete() *cobra.Command {
 				}
 				wanted[admin.OperationName(op)] = true
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
+			spared := func(l admin.ACL) bool {
+				return len(wanted) > 0 && !wanted[l.Operation] || host != "" && l.Host != host || !among([]string{"any", l.Permission}, permission)
 			}
-			defer client.Close()
-			found, err := a.findACLs(ctx, client, &t, pattern, who)
-			if err != nil {
-				return err
-			}
-			var gone []admin.ACL
-			for _, l := range found {
-				if len(wanted) == 0 || wanted[l.Operation] {
-					gone = append(gone, l)
-				}
-			}
-			if len(gone) == 0 {
-				a.note("no ACL matches")
-				return lines(a, gone, aclLine)
-			}
-			if err := guard.checkACLs(ctx, a.ask(client), gone); err != nil {
-				return err
-			}
-			for _, l := range gone {
-				a.note("deletes: %s", l)
-			}
-			agreed, err := a.confirm("delete " + humanize.Plural(len(gone), "ACL"))
-			if err != nil || !agreed {
-				return err
-			}
-			if err := a.ask(client).DeleteACLs(ctx, gone); err != nil {
-				return err
-			}
-			return lines(a, gone, func(l admin.ACL) (string, string) { return l.String(), "deleted " + l.String() })
+			return planned[[]admin.ACL]{
+				plan: func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.ACL], error) {
+					found, err := a.findACLs(ctx, client, &t, pattern, who)
+					if err != nil {
+						return nil, err
+					}
+					p.Force = force
+					return p.DeleteACLs(slices.DeleteFunc(found, spared))
+				},
+				show: a.showACLs("deleted ", "would delete "),
+			}.run(ctx, a)
 		},
 	})
 }

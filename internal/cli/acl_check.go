@@ -51,8 +51,11 @@ func (a *app) aclCheck() *cobra.Command {
 			f.StringVar(&host, "host", "", "the client's IP `address`")
 		},
 		run: func(ctx context.Context, args []string) error {
-			if err := a.checkPrincipal(args[0]); err != nil {
-				return err
+			if err := admin.CheckPrincipal(admin.Principal(args[0])); err != nil {
+				return usagef("%s", err)
+			}
+			if note := admin.NoteOnPrincipal(admin.Principal(args[0])); note != "" {
+				a.note("%s", note)
 			}
 			var asked []auth.Operation
 			for _, text := range operations {

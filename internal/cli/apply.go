@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/declare"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
@@ -88,17 +90,12 @@ func (a *app) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.applyFiles(ctx, files, opts)
+			return a.untilCurrent(ctx, func(client *kgo.Client) error { return a.applyFiles(ctx, client, files, opts) })
 		},
 	})
 }
 
-func (a *app) applyFiles(ctx context.Context, files *declare.Files, opts declare.Options) error {
-	client, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
+func (a *app) applyFiles(ctx context.Context, client *kgo.Client, files *declare.Files, opts declare.Options) error {
 	opts.Env, opts.Reassign = a.Env, a.withMoveNotes(opts.Reassign)
 	if user, _, err := a.client.Credentials(); err == nil { // without SASL there is none
 		opts.User = user
@@ -120,14 +117,20 @@ func (a *app) applyFiles(ctx context.Context, files *declare.Files, opts declare
 	if plan.Undeclared > 0 {
 		a.note("resources and settings that the files do not declare: %d (--prune --dry-run lists them)", plan.Undeclared)
 	}
-	err = a.confirmAndApply(ctx, plan)
-	if forPeople {
+	err = a.confirmAndApply(ctx, plan, func(client *kgo.Client) (string, error) {
+		again, err := declare.NewPlan(ctx, declare.NewCluster(client, a.timeout), files, opts)
+		if err != nil {
+			return "", err
+		}
+		return again.Basis.Digest(), nil
+	})
+	if forPeople || errors.Is(err, admin.ErrStale) {
 		return err
 	}
 	return errors.Join(err, printList(a, plan.Steps, func(s declare.Step) string { return s.Resource }, nil))
 }
 
-func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan) error {
+func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan, digest func(*kgo.Client) (string, error)) error {
 	if len(plan.Steps) == 0 {
 		a.note("nothing to change")
 		return nil
@@ -139,8 +142,10 @@ func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan) error {
 	if err := a.out.Flush(); err != nil { // nobody has seen the steps; Run would take a closed pipe for success
 		return errors.New("nothing changed, because the changes could not be printed: " + err.Error())
 	}
-	if agreed, err := a.confirm("apply " + summary); err != nil || !agreed {
-		return err
+	if plan.NeedsConfirmation() {
+		if agreed, err := a.confirmPlan(ctx, "apply "+summary, &plan.Basis, digest); err != nil || !agreed {
+			return err
+		}
 	}
 	err := plan.Apply(ctx)
 	done := 0

@@ -61,7 +61,12 @@ func (a *app) drain(ctx context.Context, c *admin.Cluster, id int32, how admin.R
 		return err
 	}
 	if a.dryRun {
-		return errors.Join(a.showDryRun(plan.Moves), plan.Skipped)
+		a.note("dry run: nothing changed")
+		var rows []admin.MovedPartition
+		for _, m := range plan.Moves {
+			rows = append(rows, admin.MovedPartition{Topic: m.Topic, Partition: m.Partition, Brokers: m.To, Result: "would move"})
+		}
+		return errors.Join(movedListing.show(a, rows), plan.Skipped)
 	}
 	agreed, err := a.confirm(fmt.Sprintf("move %s away from broker %d", humanize.Plural(len(plan.Moves), "replica"), id))
 	if err != nil || !agreed {

@@ -11,7 +11,7 @@ func TestClusterCheck(t *testing.T) {
 	n.expect("", "topic create orders", cli.ExitDone)
 	n.expect("", "cluster check", cli.ExitCondition, `^fail +brokers +1 broker in service\n +Run at least three`, `^fail +controllers +1 voter`,
 		`^fail +tls +listener SASL_PLAINTEXT`, `^fail +replication-factor`, `^pass +min-isr`, `Fewer than 3 replicas: orders`, `^pass +log-dirs`, `^manual +backup`)
-	n.expect("", "config set cluster min.insync.replicas=1", cli.ExitDone)
+	n.expect("", "config set cluster min.insync.replicas=1 --yes", cli.ExitDone)
 	n.awaitText("cluster check", "Run `ottla config set cluster min.insync.replicas=2`", true)
 	n.expect("", "config set cluster min.insync.replicas=2 ottla.acks.durable=true", cli.ExitDone)
 	n.awaitText("cluster check", "Run `ottla config set cluster min.insync.replicas=2`", false)

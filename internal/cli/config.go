@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -137,9 +137,7 @@ func (a *app) configSet() *cobra.Command {
 			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2\n" +
 			"ottla config set broker-loggers 1 quorum=DEBUG   # until the broker stops; config get lists the loggers",
 		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
-		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
-		},
+		flags: a.changes,
 		run: func(ctx context.Context, args []string) error {
 			r, pairs, err := parseResource(args)
 			if err != nil {
@@ -180,9 +178,7 @@ func (a *app) configUnset() *cobra.Command {
 		use: "unset RESOURCE KEY…", short: "Reset dynamic configuration keys to their defaults: " + resourceUsage + ".",
 		example: "ottla config unset topic hello retention.ms\nottla config unset cluster log.retention.ms",
 		args:    cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
-		flags: func(f *pflag.FlagSet) {
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
-		},
+		flags: a.changes,
 		run: func(ctx context.Context, args []string) error {
 			r, keys, err := parseResource(args)
 			if err != nil {
@@ -198,38 +194,41 @@ func (a *app) configUnset() *cobra.Command {
 
 // alter sets values and drops keys, and prints what changed. The name of a topic may be a glob.
 func (a *app) alter(ctx context.Context, target admin.Resource, values map[string]string, drop []string) error {
-	client, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	names := []string{target.Name}
-	if target.Kind == kmsg.ConfigResourceTypeTopic && isGlob(target.Name) {
-		topics, err := a.matchTopics(ctx, a.adminOf(client), names, false, false)
-		if err != nil {
-			return err
+	return a.alterEach(ctx, target.Kind, values, drop, func(client *kgo.Client) ([]string, error) {
+		if target.Kind != kmsg.ConfigResourceTypeTopic || !isGlob(target.Name) {
+			return []string{target.Name}, nil
 		}
-		if len(topics) == 0 {
-			return admin.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "see: ottla topic list")
+		topics, err := a.matchTopics(ctx, a.adminOf(client), []string{target.Name}, false, false)
+		if err == nil && len(topics) == 0 {
+			err = admin.Failed("topic "+target.Name, kerr.UnknownTopicOrPartition, "", "see: ottla topic list")
 		}
-		names = nil
-		for _, t := range topics {
-			names = append(names, t.Topic)
-		}
-	}
-	return a.alterEach(ctx, client, target.Kind, names, values, drop)
+		return topicNames(topics), err
+	})
 }
 
-// alterEach sets values and drops keys of the named resources, and prints what changed.
-func (a *app) alterEach(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, names []string, values map[string]string, drop []string) error {
-	var changes []admin.Change
-	var errs []error
-	for _, name := range names {
-		made, notes, err := a.ask(client).Alter(ctx, admin.Resource{Kind: kind, Name: name}, values, drop, a.dryRun)
-		changes, errs = append(changes, made...), append(errs, err)
-		for _, note := range notes {
-			a.note("%s", note)
-		}
+func topicNames(topics []kadm.TopicDetail) (names []string) {
+	for _, t := range topics {
+		names = append(names, t.Topic)
 	}
-	return errors.Join(append(errs, lines(a, changes, func(c admin.Change) (string, string) { return c.Key, changeLine(c) }))...)
+	return names
+}
+
+// alterEach sets values and drops keys of the resources that find names, and prints what changed.
+func (a *app) alterEach(ctx context.Context, kind kmsg.ConfigResourceType, values map[string]string, drop []string, find func(*kgo.Client) ([]string, error)) error {
+	return planned[[]admin.Change]{
+		plan: func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.Change], error) {
+			names, err := find(client)
+			if err != nil {
+				return nil, err
+			}
+			var edits []admin.Edit
+			for _, name := range names {
+				edits = append(edits, admin.Edit{Resource: admin.Resource{Kind: kind, Name: name}, Set: values, Drop: drop})
+			}
+			return p.Settings(ctx, edits...)
+		},
+		show: func(changes []admin.Change) error {
+			return lines(a, changes, func(c admin.Change) (string, string) { return c.Key, changeLine(c) })
+		},
+	}.run(ctx, a)
 }

@@ -1,27 +1,17 @@
 package cli
 
 import (
-	"errors"
+	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
-// What `topic delete` and `group delete` have in common.
-
-func deletedLine(d admin.Deleted) (name, line string) {
-	if d.Missing {
-		return d.Name, "missing " + d.Name
-	}
-	return d.Name, "deleted " + d.Name
-}
-
-// A deletion has the flags that say what to delete.
-type deletion struct{ regex, ifExists bool }
+// A deletion has the flags of the commands that delete topics, groups or users.
+type deletion struct{ regex, ifExists, force bool }
 
 func (a *app) deletionFlags(f *pflag.FlagSet, d *deletion, what string) {
 	f.BoolVarP(&d.regex, "regex", "r", false, "treat names as regular expressions instead of globs")
@@ -29,41 +19,40 @@ func (a *app) deletionFlags(f *pflag.FlagSet, d *deletion, what string) {
 	a.changes(f)
 }
 
-// missing returns those patterns that are names of nothing that was found.
-func (d deletion) missing(patterns, found []string) (out []admin.Deleted) {
-	for _, p := range patterns {
-		if !d.regex && !isGlob(p) && !slices.Contains(found, p) {
-			out = append(out, admin.Deleted{Name: p, Missing: true})
-		}
-	}
-	return out
+// forceFlag adds the flag for what the cluster itself depends on. --yes is not enough for that:
+// scripts pass it always. See [admin.Own].
+func forceFlag(f *pflag.FlagSet, force *bool, what string) {
+	f.BoolVar(force, "force", false, "also delete "+what+" that the cluster itself depends on")
 }
 
-// delete asks whether to delete topics or groups, has do delete them, and prints what became of
-// each. do returns an error for each name that is still there.
-func (a *app) delete(what, with string, names []string, results []admin.Deleted, do func() (map[string]error, error)) error {
-	if len(names) == 0 {
-		if len(results) == 0 {
-			a.note("no %s matches", what)
-		}
-		return lines(a, results, deletedLine)
-	}
-	a.note("deletes %s with %s: %s", humanize.Plural(len(names), what), with, strings.Join(names, ", "))
-	agreed, err := a.confirm("delete " + humanize.Plural(len(names), what))
-	if err != nil || !agreed {
-		return err
-	}
-	failures, err := do()
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, name := range names {
-		if err := failures[name]; err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		results = append(results, admin.Deleted{Name: name})
-	}
-	return errors.Join(append(errs, lines(a, results, deletedLine))...)
+// delete carries out the plan of a deletion, and prints what became of each name. plan also returns
+// the names that it has found.
+func (a *app) delete(ctx context.Context, d deletion, what string, patterns []string,
+	plan func(*admin.Planner, *kgo.Client) (*admin.Plan[[]admin.Deleted], []string, error),
+) error {
+	var found []string
+	return planned[[]admin.Deleted]{
+		plan: func(p *admin.Planner, client *kgo.Client) (deletion *admin.Plan[[]admin.Deleted], err error) {
+			p.Force = d.force
+			deletion, found, err = plan(p, client)
+			return deletion, err
+		},
+		show: func(deleted []admin.Deleted) error {
+			var rows []admin.Deleted
+			for _, p := range patterns {
+				if !d.regex && !isGlob(p) && !slices.Contains(found, p) {
+					rows = append(rows, admin.Deleted{Name: p, Missing: true})
+				}
+			}
+			if len(rows)+len(found) == 0 {
+				a.note("no %s matches", what)
+			}
+			return lines(a, append(rows, deleted...), func(d admin.Deleted) (name, line string) {
+				if d.Missing {
+					return d.Name, "missing " + d.Name
+				}
+				return d.Name, a.tense("deleted ", "would delete ") + d.Name
+			})
+		},
+	}.run(ctx, a)
 }

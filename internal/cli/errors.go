@@ -86,7 +86,7 @@ var registryExitCodes = map[int]int{http.StatusNotFound: ExitNotFound, http.Stat
 
 func exitCode(err error) int {
 	switch {
-	case errors.As(err, new(*usageError)):
+	case errors.As(err, new(*usageError)), errors.As(err, new(*admin.InputError)):
 		return ExitUsage
 	case errors.As(err, new(*conditionError)):
 		return ExitCondition

@@ -111,16 +111,18 @@ func (a *app) groupDelete() *cobra.Command {
 		example: "ottla group delete old-job\nottla group delete 'test-*' --yes\nottla group delete -r '^console-' --dry-run",
 		args:    cobra.MinimumNArgs(1), complete: a.completeGroups, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) { a.deletionFlags(f, &how, "group") },
-		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
-			groups, err := matchGroups(ctx, a.adminOf(client), args, how.regex)
-			if err != nil && !(how.ifExists && errors.Is(err, kerr.GroupIDNotFound)) {
-				return err
-			}
-			var names []string
-			for _, g := range groups {
-				names = append(names, g.Group)
-			}
-			return a.delete("group", "all offsets", names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteGroups(ctx, names...) })
-		}),
+		run: func(ctx context.Context, args []string) error {
+			return a.delete(ctx, how, "group", args, func(p *admin.Planner, client *kgo.Client) (_ *admin.Plan[[]admin.Deleted], names []string, _ error) {
+				groups, err := matchGroups(ctx, a.adminOf(client), args, how.regex)
+				if err != nil && !(how.ifExists && errors.Is(err, kerr.GroupIDNotFound)) {
+					return nil, nil, err
+				}
+				for _, g := range groups {
+					names = append(names, g.Group)
+				}
+				plan, err := p.DeleteGroups(ctx, groups...)
+				return plan, names, err
+			})
+		},
 	})
 }

@@ -2,11 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/deadletters"
 )
 
@@ -31,42 +32,28 @@ func (a *app) groupReplay() *cobra.Command {
 			if o.Discard && o.To != "" {
 				return usagef("group replay: --discard produces nothing, so it takes no --to")
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			o.Client, o.Timeout, o.Group = client, a.timeout, args[0]
-			if from != "" {
-				o.From = []string{from}
-			} else if o.From, err = a.ask(client).DeadLetterTopics(ctx, o.Group); err != nil {
-				return err
-			}
-			plan, err := deadletters.NewPlan(ctx, o)
-			if err != nil {
-				return err
-			}
-			return a.replayDeadLetters(ctx, plan)
+			return planned[deadletters.Replay]{
+				plan: func(_ *admin.Planner, client *kgo.Client) (_ *admin.Plan[deadletters.Replay], err error) {
+					o.Client, o.Timeout, o.Group, o.From = client, a.timeout, args[0], []string{from}
+					if from == "" {
+						if o.From, err = a.ask(client).DeadLetterTopics(ctx, o.Group); err != nil {
+							return nil, err
+						}
+					}
+					plan, err := deadletters.NewPlan(ctx, o)
+					if err != nil {
+						return nil, err
+					}
+					return plan.Change(), nil
+				},
+				show: func(r deadletters.Replay) error {
+					verb := "replay"
+					if r.Discard {
+						verb = "discard"
+					}
+					return a.showLine(r, r.Group, a.tense(verb+"ed ", "would "+verb+" ")+r.String())
+				},
+			}.run(ctx, a)
 		},
 	})
-}
-
-func (a *app) replayDeadLetters(ctx context.Context, plan *deadletters.Plan) error {
-	for _, note := range plan.Notes() {
-		a.note("%s", note)
-	}
-	verb, past := "replay ", "replayed "
-	if plan.Discard {
-		verb, past = "discard ", "discarded "
-	}
-	if a.dryRun {
-		return errors.Join(plan.Refusal, a.showLine(plan.Preview, plan.Group, "would "+verb+plan.Preview.String()))
-	}
-	if plan.Preview.Jobs+plan.Preview.Empty > 0 {
-		if agreed, err := a.confirm(verb + plan.Preview.String()); err != nil || !agreed {
-			return err
-		}
-	}
-	done, err := plan.Run(ctx)
-	return errors.Join(err, a.showLine(done, plan.Group, past+done.String()))
 }

@@ -53,7 +53,7 @@ func TestGroupReplay(t *testing.T) {
 	n.expect("f\n"+randomText(4000)+"\n", produceLetters("workers", "jobs"), cli.ExitDone)
 	n.expect("", "config set topic jobs max.message.bytes=1000", cli.ExitDone)
 	n.expect("", "group replay workers --yes", cli.ExitFailed, "^replayed 1 dead letter ", "offset 7 of dlq.all-0 to jobs: MESSAGE_TOO_LARGE")
-	n.expect("", "config set topic jobs cleanup.policy=compact", cli.ExitDone)
+	n.expect("", "config set topic jobs cleanup.policy=compact --yes", cli.ExitDone)
 	n.expect("", "group replay workers --yes", cli.ExitFailed, "stops at offset 7 .* is compacted")
 }
 

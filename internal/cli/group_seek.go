@@ -3,16 +3,15 @@ package cli
 import (
 	"context"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -135,43 +134,15 @@ func (a *app) groupSeek() *cobra.Command {
 				set = kadm.TopicsSet{}
 				goal.File.Each(func(o kadm.Offset) { set.Add(o.Topic, o.Partition) })
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			plan, err := a.ask(client).PlanSeek(ctx, args[0], set, goal)
-			if err != nil {
-				return err
-			}
-			return a.seek(ctx, a.ask(client), args[0], plan, export)
+			return planned[[]admin.Seek]{
+				plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.Seek], error) {
+					return p.Seek(ctx, args[0], set, goal)
+				},
+				show:   func(rows []admin.Seek) error { return a.showSeeks(rows, export) },
+				detail: func(rows []admin.Seek) { seekListing.table(a.err, rows, a.format == "wide") },
+			}.run(ctx, a)
 		},
 	})
-}
-
-// seek shows the plan, asks for confirmation, and commits the offsets.
-func (a *app) seek(ctx context.Context, c *admin.Cluster, group string, plan []admin.Seek, export bool) error {
-	for i := range plan {
-		plan[i].DryRun = a.dryRun
-	}
-	if !slices.ContainsFunc(plan, func(s admin.Seek) bool { return s.Before != -1 }) { // or the name is mistyped
-		a.note("group %s has no committed offsets in these partitions yet", group)
-	}
-	if len(plan) == 0 || a.dryRun {
-		return a.showSeeks(plan, export)
-	}
-	if a.Terminal && !a.yes {
-		seekListing.table(a.err, plan, a.format == "wide")
-	}
-	agreed, err := a.confirm(fmt.Sprintf("reset %s of group %s", humanize.Plural(len(plan), "committed offset"), group))
-	if err != nil || !agreed {
-		return err
-	}
-	moved, err := c.Seek(ctx, group, plan)
-	if moved == nil {
-		return err
-	}
-	return errors.Join(err, a.showSeeks(moved, export))
 }
 
 // showSeeks prints the new offsets, with --export as CSV.

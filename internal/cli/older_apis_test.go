@@ -21,7 +21,7 @@ func TestOlderAPIs(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, ottla.Config{Properties: map[string]string{"log.retention.ms": "-1"}})
 	command(t, b.Addr(), "", "topic", "create", "orders")
-	command(t, b.Addr(), "", "config", "set", "cluster", "min.insync.replicas=1")
+	command(t, b.Addr(), "", "config", "set", "cluster", "min.insync.replicas=1", "--yes")
 	client := clientOf(t, b, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil {

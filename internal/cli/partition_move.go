@@ -77,7 +77,7 @@ func (a *app) partitionMove() *cobra.Command {
 			}
 			c := a.ask(client)
 			if len(to) > 0 || back {
-				return a.reassign(ctx, c, set, to, how)
+				return a.reassign(ctx, set, to, how)
 			}
 			if a.dryRun {
 				a.note("dry run: nothing changed")

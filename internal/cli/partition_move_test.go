@@ -29,7 +29,7 @@ func TestPartitionMove(t *testing.T) {
 		t.Errorf("moving to where it is says %q", out)
 	}
 	out := command(t, address, "", "partition", "move", "t", "--to", "1", "--dry-run")
-	if !strings.Contains(out, "would move") {
+	if !strings.Contains(out, "would stay") {
 		t.Errorf("a dry run says %q", out)
 	}
 	command(t, address, "", "partition", "move", "t", "--to", "1", "--throttle", "5M", "--no-wait")

@@ -5,25 +5,30 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/quote"
 )
 
+// A movePlan is that of reassignments.
+type movePlan = admin.Plan[admin.ReassignResult]
+
+// move carries out a plan of reassignments, and prints their outcome.
+func (a *app) move(ctx context.Context, plan func(*admin.Planner, *kgo.Client) (*movePlan, error)) error {
+	return planned[admin.ReassignResult]{plan: plan, show: func(result admin.ReassignResult) error { return a.showReassigned(result, nil) }}.run(ctx, a)
+}
+
 // reassign moves partitions to the brokers to. Without brokers it cancels the moves in progress.
-func (a *app) reassign(ctx context.Context, c *admin.Cluster, set kadm.TopicsSet, to []int32, how admin.ReassignOptions) error {
-	moves, err := admin.PlanReassignments(ctx, c, set, to)
-	if err != nil {
-		return err
-	}
-	if a.dryRun && len(to) > 0 {
-		return a.showDryRun(moves)
-	}
-	if agreed, err := a.confirmShrinking(moves); err != nil || !agreed {
-		return err
-	}
+func (a *app) reassign(ctx context.Context, set kadm.TopicsSet, to []int32, how admin.ReassignOptions) error {
 	how.NoWait = how.NoWait || len(to) == 0 // a cancellation takes effect at once
-	return a.showReassigned(admin.Reassign(ctx, c, moves, a.withMoveNotes(how)))
+	return a.move(ctx, func(p *admin.Planner, client *kgo.Client) (*movePlan, error) {
+		moves, err := admin.PlanReassignments(ctx, a.ask(client), set, to)
+		if err != nil {
+			return nil, err
+		}
+		return p.Moves(ctx, moves, a.withMoveNotes(how))
+	})
 }
 
 // reassignFromFile carries out a file of kafka-reassign-partitions.sh, or cancels its moves.
@@ -32,52 +37,19 @@ func (a *app) reassignFromFile(ctx context.Context, path string, cancel bool, ho
 	if err != nil {
 		return err
 	}
-	client, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	c := a.ask(client)
 	if cancel {
-		return a.reassign(ctx, c, file.Partitions(), nil, how)
+		return a.reassign(ctx, file.Partitions(), nil, how)
 	}
-	moves, toDirs, err := file.PlanReassignments(ctx, c)
-	switch {
-	case err != nil:
-		return err
-	case how.NoWait && len(toDirs) > 0:
-		return usagef("partition move: --no-wait cannot be combined with the log_dirs of %s: a replica changes its directory after it has arrived", path)
-	case a.dryRun:
-		return a.showDryRun(moves, toDirs...)
-	}
-	if agreed, err := a.confirmShrinking(moves); err != nil || !agreed {
-		return err
-	}
-	result, err := admin.Reassign(ctx, c, moves, a.withMoveNotes(how))
-	for i := 0; i < len(toDirs) && err == nil; i++ {
-		var rows []admin.MovedPartition
-		rows, err = admin.MoveToLogDir(ctx, c, toDirs[i])
-		result.Partitions = append(result.Partitions, rows...)
-	}
-	return a.showReassigned(result, err)
-}
-
-// showDryRun shows where partitions would move.
-func (a *app) showDryRun(moves []admin.Reassignment, toDirs ...admin.LogDirMove) error {
-	a.note("dry run: nothing changed")
-	rows := make([]admin.MovedPartition, 0, len(moves))
-	for _, m := range moves {
-		rows = append(rows,
-			admin.MovedPartition{Topic: m.Topic, Partition: m.Partition, Brokers: m.To, Result: "would move"})
-	}
-	for _, m := range toDirs {
-		for _, t := range m.Partitions.Sorted() {
-			for _, p := range t.Partitions {
-				rows = append(rows, admin.MovedPartition{Topic: t.Topic, Partition: p, Brokers: []int32{m.Broker}, Dir: m.Dir, Result: "would move"})
-			}
+	return a.move(ctx, func(p *admin.Planner, client *kgo.Client) (*movePlan, error) {
+		moves, toDirs, err := file.PlanReassignments(ctx, a.ask(client))
+		if err != nil {
+			return nil, err
 		}
-	}
-	return movedListing.show(a, rows)
+		if how.NoWait && len(toDirs) > 0 {
+			return nil, usagef("partition move: --no-wait cannot be combined with the log_dirs of %s: a replica changes its directory after it has arrived", path)
+		}
+		return p.Moves(ctx, moves, a.withMoveNotes(how), toDirs...)
+	})
 }
 
 // moveNoteInterval is the pause between two notes about the progress of a move.

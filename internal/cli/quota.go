@@ -64,15 +64,18 @@ func (a *app) quotaSet() *cobra.Command {
 		args:    cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the cluster, and change nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
 			for _, pair := range args {
 				key, text, ok := strings.Cut(pair, "=")
-				value, err := admin.ParseLimit(text)
-				if !ok || err != nil {
+				if !ok {
 					return usagef("%s: write KEY=NUMBER, such as producer_byte_rate=10MiB", pair)
+				}
+				value, err := admin.ParseLimit(key, text)
+				if err != nil {
+					return err
 				}
 				if strings.HasSuffix(key, "_byte_rate") && strings.ContainsAny(text[len(text)-1:], "kKMG") {
 					a.note("%[1]s is a power of 1000 in a quota, and of 1024 in a setting; %[1]sB means the same in both", text)
@@ -91,7 +94,7 @@ func (a *app) quotaUnset() *cobra.Command {
 		args: cobra.MinimumNArgs(1), result: []admin.Quota{},
 		flags: func(f *pflag.FlagSet) {
 			quotaFlags(f, &whose)
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the cluster, and change nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
@@ -108,34 +111,17 @@ func (a *app) alterQuota(ctx context.Context, whose admin.Quota, ops []kadm.Alte
 	if whose == (admin.Quota{}) {
 		return usagef("specify the quota's entity: --user, --client-id, both, or --ip")
 	}
-	client, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	if err := a.ask(client).AlterQuotas(ctx, whose, ops, a.dryRun); err != nil {
-		return err
-	}
-	var rows []admin.Quota
-	for _, op := range ops {
-		row := whose
-		row.Key, row.Value = op.Key, op.Value
-		rows = append(rows, row)
-	}
-	if a.dryRun {
-		a.note("dry run: nothing changed")
-	}
-	return lines(a, rows, func(q admin.Quota) (string, string) {
-		var whose []string
-		for _, part := range [][2]string{{"user", q.User}, {"client id", q.ClientID}, {"address", q.Address}} {
-			if part[1] != "" {
-				whose = append(whose, part[0]+" "+part[1])
-			}
-		}
-		name := strings.Join(whose, ", ")
-		if q.Value == 0 {
-			return name, fmt.Sprintf("%s has no %s any more", name, q.Key)
-		}
-		return name, fmt.Sprintf("%s has %s %s", name, q.Key, q.Limit())
-	})
+	return planned[[]admin.Quota]{
+		plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.Quota], error) {
+			return p.Quotas(ctx, whose, ops)
+		},
+		show: func(rows []admin.Quota) error {
+			return lines(a, rows, func(q admin.Quota) (string, string) {
+				if q.Value == 0 {
+					return q.Whose(), fmt.Sprintf("%s %s no %s any more", q.Whose(), a.tense("has", "would have"), q.Key)
+				}
+				return q.Whose(), fmt.Sprintf("%s %s %s %s", q.Whose(), a.tense("has", "would have"), q.Key, q.Limit())
+			})
+		},
+	}.run(ctx, a)
 }

@@ -44,7 +44,7 @@ func TestTierUndeleteRetention(t *testing.T) {
 	c := startTiered(t, t.TempDir(), 1)
 	c.fill("events", "-c local.retention.ms=100")
 	c.awaitUploaded("events")
-	c.expect("config set topic events retention.ms=100", cli.ExitDone)
+	c.expect("config set topic events retention.ms=100 --yes", cli.ExitDone)
 	c.awaitOutput("tier undelete events --dry-run", "100 records")
 	c.expect("tier undelete events --yes", cli.ExitFailed, "events:0: the topic's retention would delete the records again .*raise retention.ms")
 	c.expectRecords("events", 100)
@@ -56,7 +56,7 @@ func TestTierUndeleteRetention(t *testing.T) {
 	c.expect("config set topic events local.retention.ms=1d", cli.ExitDone)
 	c.produce("events", 0)
 	c.expect("topic trim events --all --yes", cli.ExitDone)
-	c.expect("config set topic events retention.bytes=1", cli.ExitDone)
+	c.expect("config set topic events retention.bytes=1 --yes", cli.ExitDone)
 	c.expect("tier undelete events --yes", cli.ExitDone, `^events +0 +200 +100 +100-199 +100$`, "keeps only a part: 100 older records stay deleted")
 	c.expectRecords("events", 0)
 }

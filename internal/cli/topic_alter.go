@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
@@ -19,7 +20,7 @@ func (a *app) topicAlter() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.StringArrayVarP(&settings, "config", "c", nil, "setting `key=value`; may be repeated")
 			f.StringSliceVar(&drop, "delete-config", nil, "`key`s to reset to their defaults")
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			values, err := parseSettings(kmsg.ConfigResourceTypeTopic, "--config ", settings)
@@ -29,20 +30,10 @@ func (a *app) topicAlter() *cobra.Command {
 			if len(values)+len(drop) == 0 {
 				return usagef("topic alter: nothing to change; add -c key=value or --delete-config key")
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			topics, err := a.matchTopics(ctx, a.adminOf(client), args, false, false)
-			if err != nil {
-				return err
-			}
-			var names []string
-			for _, t := range topics {
-				names = append(names, t.Topic)
-			}
-			return a.alterEach(ctx, client, kmsg.ConfigResourceTypeTopic, names, values, drop)
+			return a.alterEach(ctx, kmsg.ConfigResourceTypeTopic, values, drop, func(client *kgo.Client) ([]string, error) {
+				topics, err := a.matchTopics(ctx, a.adminOf(client), args, false, false)
+				return topicNames(topics), err
+			})
 		},
 	})
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -13,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
 func (a *app) topicAddPartitions() *cobra.Command {
@@ -25,80 +22,50 @@ func (a *app) topicAddPartitions() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.IntVar(&to, "to", 0, "new total number of partitions")
 			f.IntVar(&add, "add", 0, "number of partitions to add")
-			f.BoolVar(&a.dryRun, "dry-run", false, "validate on the broker, and change nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			if (to == 0) == (add == 0) {
 				return usagef("topic add-partitions: specify --to N or --add N")
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			topic, err := a.oneTopic(ctx, a.adminOf(client), args[0])
-			if err != nil {
-				return err
-			}
-			now := len(topic.Partitions)
-			after := to + add
-			if add > 0 {
-				after = now + add
-			}
-			p := admin.PartitionsAdded{Topic: args[0], Before: now, After: after, DryRun: a.dryRun}
-			if err := a.ask(client).AddPartitions(ctx, p); err != nil {
-				return err
-			}
-			return a.showOne(p, p.Topic, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: %d partitions, were %d; keys hash to other partitions from now on\n", p.Topic, p.After, p.Before)
-			})
+			return planned[admin.PartitionsAdded]{
+				plan: func(p *admin.Planner, client *kgo.Client) (*admin.Plan[admin.PartitionsAdded], error) {
+					topic, err := a.oneTopic(ctx, a.adminOf(client), args[0])
+					if err != nil {
+						return nil, err
+					}
+					if add > 0 {
+						return p.Partitions(ctx, topic.Topic, len(topic.Partitions)+add)
+					}
+					return p.Partitions(ctx, topic.Topic, to+add)
+				},
+				show: func(p admin.PartitionsAdded) error {
+					return a.showLine(p, p.Topic, fmt.Sprintf(a.tense("%s: %d partitions, were %d", "%s would have %d partitions, and has %d"), p.Topic, p.After, p.Before))
+				},
+			}.run(ctx, a)
 		},
 	})
 }
 
 func (a *app) topicDelete() *cobra.Command {
 	var how deletion
-	var guard ownGuard
 	return a.leaf(leaf{
 		use: "delete NAME…", short: "Delete topics with all their records.",
 		example: "ottla topic delete hello\nottla topic delete 'test-*' --yes\nottla topic delete -r '^tmp' --dry-run",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTopics, result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) {
 			a.deletionFlags(f, &how, "topic")
-			guard.flag(f, "a named topic")
+			forceFlag(f, &how.force, "a named topic")
 		},
-		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
-			topics, err := a.matchTopics(ctx, a.adminOf(client), args, how.regex, false)
-			if err != nil && !(how.ifExists && errors.Is(err, kerr.UnknownTopicOrPartition)) {
-				return err
-			}
-			var names []string
-			partitions := 0
-			for _, t := range topics {
-				if admin.IsInternal(t) && !guard.force {
-					return refuseOwn("topic "+t.Topic, "its state would be lost")
+		run: func(ctx context.Context, args []string) error {
+			return a.delete(ctx, how, "topic", args, func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.Deleted], []string, error) {
+				topics, err := a.matchTopics(ctx, a.adminOf(client), args, how.regex, false)
+				if err != nil && !(how.ifExists && errors.Is(err, kerr.UnknownTopicOrPartition)) {
+					return nil, nil, err
 				}
-				names = append(names, t.Topic)
-				partitions += len(t.Partitions)
-			}
-			if tiered, grace := a.ask(client).GraceTime(ctx, names...); grace > 0 {
-				a.note("tiered storage keeps the remote segments of %s for %s (ottla.remote.delete.delay.ms); "+
-					"until then, ottla tier restore brings them back, but not the records that were not yet uploaded",
-					strings.Join(tiered, ", "), humanize.ExactMillis(grace.Milliseconds()))
-			}
-			if err := a.noteDeadLetters(ctx, a.ask(client), names, "also deletes %s"); err != nil {
-				return err
-			}
-			return a.delete("topic", humanize.Plural(partitions, "partition"), names, how.missing(args, names), func() (map[string]error, error) { return a.ask(client).DeleteTopics(ctx, names...) })
-		}),
+				plan, err := p.DeleteTopics(ctx, topicNames(topics)...)
+				return plan, topicNames(topics), err
+			})
+		},
 	})
-}
-
-// noteDeadLetters says what a change of topics means for their failed jobs, before it is confirmed.
-func (a *app) noteDeadLetters(ctx context.Context, c *admin.Cluster, topics []string, format string) error {
-	letters, err := c.DeadLettersFrom(ctx, topics)
-	for _, d := range letters {
-		a.note(format, d.String())
-	}
-	return err
 }

@@ -33,7 +33,7 @@ func TestTopicCopyOfOlderRecords(t *testing.T) {
 	records := fmt.Sprintf("{\"value\":\"no key\"}\n{\"key\":\"large\",\"value\":%q}\n{\"key\":\"ahead\",\"value\":\"x\",\"timestamp\":%d}\n",
 		strings.Repeat("x", 5000), time.Now().Add(9*time.Hour).UnixMilli())
 	command(t, b.Addr(), records, "produce", "a", "-i", "jsonl")
-	run("topic alter a -c cleanup.policy=compact -c max.message.bytes=1000 -c message.timestamp.after.max.ms=1000")
+	run("topic alter a -c cleanup.policy=compact -c max.message.bytes=1000 -c message.timestamp.after.max.ms=1000 --yes")
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

@@ -129,7 +129,7 @@ func TestTopicCopyWaitsForReplication(t *testing.T) {
 		t.Fatalf("%+v, %v", resp, err)
 	}
 	c.awaitOutput("topic copy a b --timeout 500ms", "wait for the last records of the interrupted copy: NOT_ENOUGH_REPLICAS_AFTER_APPEND")
-	c.expect("config set topic b min.insync.replicas=1", cli.ExitDone)
+	c.expect("config set topic b min.insync.replicas=1 --yes", cli.ExitDone)
 	c.expect("topic copy a b", cli.ExitDone, "^copied 99 records")
 	c.expectRecords("b", 0)
 }

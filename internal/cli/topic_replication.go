@@ -2,13 +2,12 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
 func (a *app) topicSetReplicationFactor() *cobra.Command {
@@ -37,44 +36,16 @@ func (a *app) topicSetReplicationFactor() *cobra.Command {
 			if how.Throttle, err = parseThrottle(rate); err != nil {
 				return err
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			topics, err := a.matchTopics(ctx, a.adminOf(client), args, false, len(args) == 0)
-			if err != nil {
-				return err
-			}
-			if least > 0 {
-				topics, factor = admin.WithFewerReplicas(topics, least), least
-			}
-			c := a.ask(client)
-			moves, err := admin.PlanReplicationFactor(ctx, c, topics, factor)
-			if err != nil {
-				return err
-			}
-			if a.dryRun {
-				return a.showDryRun(moves)
-			}
-			if agreed, err := a.confirmShrinking(moves); err != nil || !agreed {
-				return err
-			}
-			return a.showReassigned(admin.ChangeReplicationFactor(ctx, c, moves, a.withMoveNotes(how)))
+			return a.move(ctx, func(p *admin.Planner, client *kgo.Client) (*movePlan, error) {
+				topics, err := a.matchTopics(ctx, a.adminOf(client), args, false, len(args) == 0)
+				if err != nil {
+					return nil, err
+				}
+				if least > 0 {
+					topics = admin.WithFewerReplicas(topics, least)
+				}
+				return p.ReplicationFactor(ctx, topics, max(factor, least), a.withMoveNotes(how))
+			})
 		},
 	})
-}
-
-// confirmShrinking asks whether to go on if partitions would lose replicas.
-func (a *app) confirmShrinking(moves []admin.Reassignment) (bool, error) {
-	fewer := 0
-	for _, m := range moves {
-		if m.Shrinks() {
-			fewer++
-		}
-	}
-	if fewer == 0 && !a.dryRun {
-		return true, nil
-	}
-	return a.confirm(fmt.Sprintf("lower the replication factor of %s", humanize.Plural(fewer, "partition")))
 }

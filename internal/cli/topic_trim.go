@@ -138,8 +138,12 @@ func (a *app) confirmAndTrim(ctx context.Context, c *admin.Cluster, plan []admin
 		a.note("tiered storage keeps the deleted records for %s (ottla.remote.delete.delay.ms); to bring them back until then: %s",
 			humanize.ExactMillis(grace.Milliseconds()), quote.Command("ottla tier undelete", "", topic))
 	}
-	if err := a.noteDeadLetters(ctx, c, topics, "keeps %s; ottla group replay --discard deletes those"); err != nil {
+	letters, err := c.DeadLettersFrom(ctx, topics)
+	if err != nil {
 		return err
+	}
+	for _, d := range letters {
+		a.note("keeps %s; ottla group replay --discard deletes those", &d)
 	}
 	agreed, err := a.confirm(fmt.Sprintf("delete %s of %s", humanize.Plural(records, "record"), strings.Join(topics, ", ")))
 	if err != nil || !agreed {

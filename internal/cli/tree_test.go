@@ -296,3 +296,11 @@ ssl.key.password  ****   used
 		t.Errorf("code %d, stderr %q", code, stderr)
 	}
 }
+
+// Commands returns the paths of all commands that do something, without the program's name.
+func Commands() (paths []string) {
+	for _, cmd := range leaves(newApp(IO{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}).root()) {
+		paths = append(paths, strings.TrimPrefix(cmd.CommandPath(), "ottla "))
+	}
+	return paths
+}

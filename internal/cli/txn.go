@@ -108,9 +108,10 @@ func (a *app) txnDescribe() *cobra.Command {
 	})
 }
 
-// A TxnAborted is a transaction that was aborted.
+// A TxnAborted is a transaction that was, or with DryRun would be, aborted.
 type TxnAborted struct {
-	ID string `json:"id"`
+	ID     string `json:"id"`
+	DryRun bool   `json:"dry_run,omitempty"`
 }
 
 func (a *app) txnAbort() *cobra.Command {
@@ -119,32 +120,22 @@ func (a *app) txnAbort() *cobra.Command {
 		example: "ottla txn abort orders-writer-0\nottla txn abort 'old-job-*' --yes",
 		args:    cobra.MinimumNArgs(1), complete: a.completeTxns, result: []TxnAborted{},
 		flags: a.changes,
-		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
-			all, err := matchTxns(ctx, a.ask(client), args, false, false)
-			if err != nil {
-				return err
-			}
-			var ids []string
-			for _, t := range all {
-				if t.IsOpen() {
-					ids = append(ids, t.ID)
-				}
-			}
-			if len(ids) == 0 {
-				a.note("no transaction is open")
-				return lines(a, []TxnAborted(nil), nil)
-			}
-			a.note("aborts %s and fences the producers: %s", humanize.Plural(len(ids), "transaction"), few(ids))
-			agreed, err := a.confirm("abort " + humanize.Plural(len(ids), "transaction"))
-			if err != nil || !agreed {
-				return err
-			}
-			ids, err = admin.AbortTxns(ctx, a.ask(client), ids)
-			var aborted []TxnAborted
-			for _, id := range ids {
-				aborted = append(aborted, TxnAborted{id})
-			}
-			return errors.Join(err, lines(a, aborted, func(t TxnAborted) (string, string) { return t.ID, "aborted the transaction of " + t.ID }))
-		}),
+		run: func(ctx context.Context, args []string) error {
+			return planned[[]admin.Txn]{
+				plan: func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.Txn], error) {
+					txns, err := matchTxns(ctx, a.ask(client), args, false, false)
+					return p.AbortTxns(txns...), err
+				},
+				show: func(txns []admin.Txn) error {
+					var aborted []TxnAborted
+					for _, t := range txns {
+						aborted = append(aborted, TxnAborted{t.ID, a.dryRun})
+					}
+					return lines(a, aborted, func(t TxnAborted) (string, string) {
+						return t.ID, a.tense("aborted", "would abort") + " the transaction of " + t.ID
+					})
+				},
+			}.run(ctx, a)
+		},
 	})
 }

@@ -31,7 +31,7 @@ func TestPrintedQuantitiesAreRead(t *testing.T) {
 	for _, key := range []string{"producer_byte_rate", "request_percentage", "controller_mutation_rate"} {
 		for _, value := range []float64{0.5, 1234, 10e6, 10 << 20} {
 			text := admin.Quota{Key: key, Value: value}.Limit()
-			if got, err := admin.ParseLimit(text); err != nil || got != value {
+			if got, err := admin.ParseLimit(key, text); err != nil || got != value {
 				t.Errorf("%s=%s is %v, want %v: %v", key, text, got, value, err)
 			}
 		}

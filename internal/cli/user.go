@@ -6,15 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/quote"
+	"ottla/internal/base/lists"
 	"ottla/internal/base/textfile"
 )
 
@@ -43,62 +43,45 @@ func (a *app) userList() *cobra.Command {
 }
 
 func (a *app) userCreate() *cobra.Command {
-	return a.setPassword("create", "Create a SCRAM user and print its client properties. The password is generated unless --password-stdin is given.", func(name string, known bool) error {
-		if known {
-			return admin.Failed("create user "+name, kerr.DuplicateResource, "", quote.Command("ottla user password", "", name)+" gives the user a new password")
-		}
-		return nil
-	})
+	return a.setPassword("create", "Create a SCRAM user and print its client properties. The password is generated unless --password-stdin is given.",
+		func(p *admin.Planner, name, password string, _ bool) (*admin.Plan[[]admin.User], error) {
+			return p.CreateUser(name, password)
+		})
 }
 
 func (a *app) userPassword() *cobra.Command {
-	return a.setPassword("password", "Change a SCRAM user's password. Open connections stay authenticated.", func(name string, known bool) error {
-		if !known {
-			return admin.Failed("look up user "+name, kerr.ResourceNotFound, "", "see: ottla user list")
-		}
-		return nil
-	})
+	return a.setPassword("password", "Change a SCRAM user's password. Open connections stay authenticated.", (*admin.Planner).Password)
 }
 
-// setPassword makes a command that sets the password of a user, if check allows it.
-func (a *app) setPassword(verb, short string, check func(name string, known bool) error) *cobra.Command {
+// setPassword makes a command that sets the password of a user.
+func (a *app) setPassword(verb, short string, plan func(p *admin.Planner, name, password string, generated bool) (*admin.Plan[[]admin.User], error)) *cobra.Command {
 	var given bool
 	return a.leaf(leaf{
 		use: verb + " NAME", short: short, example: fmt.Sprintf("ottla user %s alice\nottla user %[1]s alice --password-stdin < secret", verb),
 		args: cobra.ExactArgs(1), result: []admin.User{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&given, "password-stdin", false, "read the password from the first line of the input")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
-			u := admin.User{Name: args[0]}
 			password, err := a.newPassword(given)
 			if err != nil {
 				return err
 			}
-			if !given {
-				u.Password = password
-			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			known, err := a.ask(client).Users(ctx, u.Name)
-			if err != nil {
-				return err
-			}
-			if err := check(u.Name, len(known) > 0); err != nil {
-				return err
-			}
-			if len(known) > 0 {
-				if err := a.checkNodePassword(ctx, a.ask(client), u.Name, given); err != nil {
-					return err
-				}
-			}
-			if u.Mechanisms, err = a.ask(client).SetPassword(ctx, u.Name, password); err != nil {
-				return err
-			}
-			return a.showUser(u)
+			return planned[[]admin.User]{
+				plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.User], error) {
+					return plan(p, args[0], password, !given)
+				},
+				show: func(users []admin.User) error {
+					if a.dryRun {
+						return lines(a, users, func(u admin.User) (string, string) { return u.Name, "# would set the password of " + u.Name })
+					}
+					if !given {
+						users[0].Password = password
+					}
+					return a.showUser(users[0])
+				},
+			}.run(ctx, a)
 		},
 	})
 }
@@ -140,38 +123,29 @@ func (a *app) newPassword(given bool) (string, error) {
 
 func (a *app) userDelete() *cobra.Command {
 	var d deletion
-	var guard ownGuard
 	return a.leaf(leaf{
 		use: "delete NAME…", short: "Delete SCRAM users and their delegation tokens, and close their connections.",
 		example: "ottla user delete alice", args: cobra.MinimumNArgs(1), result: []admin.Deleted{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVar(&d.ifExists, "if-exists", false, "a user that does not exist is not an error")
-			guard.flag(f, "a user")
+			forceFlag(f, &d.force, "a user")
 			a.changes(f)
 		},
-		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
-			users, err := a.ask(client).Users(ctx, args...)
-			if err != nil {
-				return err
-			}
-			var names []string
-			for _, u := range users {
-				names = append(names, u.Name)
-			}
-			missing := d.missing(args, names)
-			if len(missing) > 0 && !d.ifExists {
-				return admin.Failed("look up user "+missing[0].Name, kerr.ResourceNotFound, "", "see: ottla user list")
-			}
-			if err := guard.checkUsers(ctx, a.ask(client), names); err != nil {
-				return err
-			}
-			return a.delete("user", "passwords", names, missing, func() (map[string]error, error) {
-				failures := map[string]error{}
-				for _, u := range users {
-					failures[u.Name] = a.ask(client).DeleteUser(ctx, u)
+		run: func(ctx context.Context, args []string) error {
+			return a.delete(ctx, d, "user", args, func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.Deleted], []string, error) {
+				names := lists.Distinct(args)
+				if d.ifExists {
+					users, err := a.ask(client).Users(ctx, names...)
+					if err != nil {
+						return nil, nil, err
+					}
+					names = slices.DeleteFunc(names, func(name string) bool {
+						return !slices.ContainsFunc(users, func(u admin.User) bool { return u.Name == name })
+					})
 				}
-				return failures, nil
+				plan, err := p.DeleteUsers(names...)
+				return plan, names, err
 			})
-		}),
+		},
 	})
 }

@@ -18,16 +18,18 @@ function access({ answer: said, open, users, configs_denied: noQuotas }) {
     h('div.bar', field('who', 'Filter users', 'Filter by user'), !open && field('what', 'Filter resources', 'Filter by topic, group, …'), h('span.quiet', counted(list, 'user')),
       may('ALTER') && [!open && changing('allow', 'Add an ACL'), changing('createUser', 'Create a user')], may('ALTER_CONFIGS') && changing('limit', 'Set a quota')),
     list.length > 0 && table('access', 'Users, their ACLs and their quotas', [
-      ['User', u => [h('strong', u.name), u.mechanisms.length > 0 && may('ALTER') && changing('deleteUser', 'Delete', { name: u.name, label: `Delete ${u.name}` }),
-        h('p.doc', u.mechanisms.length ? 'has a password' : u.principal === 'User:*' ? '' : 'has no password in the cluster')]],
-      !open && ['ACLs', u => u.super ? 'may do everything, by super.users' : u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
-        may('ALTER') && changing('takeBack', 'Delete', { name: u.name, setting: JSON.stringify(r.acls), label: `Delete ACL: ${u.name} ${r.text}` })))) : h('span.quiet', 'none'), { wide: true }],
+      ['User', u => [h('strong', u.name), u.mechanisms.length > 0 && may('ALTER') && [changing('changePassword', 'Password', { name: userOf(u), label: `Change the password of ${userOf(u)}` }),
+        changing('deleteUser', 'Delete', { name: userOf(u), label: `Delete ${userOf(u)}` })],
+        h('p.doc', u.mechanisms.length ? u.principal === 'User:*' ? 'a user named * has a password' : 'has a password' : u.principal === 'User:*' ? '' : 'has no password in the cluster')]],
+      !open && ['ACLs', u => [u.super && `may do everything, by super.users${u.rules.length ? '; these have no effect:' : ''}`, u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
+        may('ALTER') && changing('takeBack', 'Delete', { name: u.name, setting: JSON.stringify(r.acls), label: `Delete ACL: ${u.name} ${r.text}` })))) : !u.super && h('span.quiet', 'none')], { wide: true }],
       !noQuotas && ['Quotas', u => u.quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q)))) : h('span.quiet', 'no limit'), { wide: true }],
     ].filter(Boolean), list, { key: u => u.principal, limit: maxRows, className: 'list.stack.access' }),
     !list.length && h('p.empty', users.length ? 'No user matches.' : 'There are no users yet.'),
     !open && h('p.note', '* matches all names. A deny ACL overrides any allow ACL. Each broker logs denied requests under kafka.authorizer.logger.'),
   ];
 }
+const userOf = u => u.principal.replace(/^User:/, '');
 function limited(q) {
   const n = { producer_byte_rate: () => `writes ${speed(q.value)}`, consumer_byte_rate: () => `reads ${speed(q.value)}`, request_percentage: () => `${q.value} % of a thread’s time`,
     controller_mutation_rate: () => `${q.value} partition mutations a second` }[q.key];

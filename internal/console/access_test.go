@@ -73,7 +73,7 @@ func TestAccess(t *testing.T) {
 	b, url := startClosed(t, password)
 	api := url + "/api/v1/"
 	body := `{"name":"alice","password":"` + password + `"}`
-	if c, _ := made[[]cluster.User](t, api+"users?dry_run", body); c.Answer.Text != "Creates the user alice with a generated password." || c.Command != "ottla user create alice" {
+	if c, _ := made[[]cluster.User](t, api+"users?dry_run", body); c.Answer.Text != "Creates the user alice." || c.Command != "ottla user create alice" {
 		t.Errorf("%+v", c)
 	}
 	if _, users := made[[]cluster.User](t, api+"users", body); len(users) != 1 || len(users[0].Mechanisms) != 2 || users[0].Password != "" {
@@ -112,7 +112,7 @@ func TestAccess(t *testing.T) {
 	}
 
 	refused(t, api+"quotas?dry_run", `{"user":"alice","key":"producer_byte_rate","value":"much"}`, http.StatusBadRequest, "10M")
-	if c, _ := made[[]cluster.Quota](t, api+"quotas", `{"user":"alice","key":"producer_byte_rate","value":"10M"}`); c.Answer.Text != "Now alice may write at most 10M bytes a second at each broker." {
+	if c, _ := made[[]cluster.Quota](t, api+"quotas", `{"user":"alice","key":"producer_byte_rate","value":"10M"}`); c.Answer.Text != "Set producer_byte_rate of user alice to 10 MB/s." {
 		t.Errorf("%+v", c)
 	}
 
@@ -126,6 +126,7 @@ func TestAccess(t *testing.T) {
 		t.Errorf("%+v", alice)
 	}
 
+	refused(t, api+"quotas?dry_run", `{"user":"alice","key":"producer_byte_rate","value":"10%"}`, http.StatusBadRequest, "bytes a second")
 	gone, err := json.Marshal(pages.ACLs{ACLs: acls})
 	if err != nil {
 		t.Fatal(err)
@@ -133,10 +134,10 @@ func TestAccess(t *testing.T) {
 	if c, _ := made[[]cluster.ACL](t, api+"acls/delete", string(gone)); c.Answer.Text != "Deleted the ACLs by which alice may read and describe topics with the prefix “logs.”." {
 		t.Errorf("%+v", c)
 	}
-	refused(t, api+"users/alice/delete", `{"name":"alic"}`, http.StatusBadRequest, "nothing was deleted")
+	refused(t, api+"users/alice/delete", `{"name":"alic"}`, http.StatusBadRequest, "nothing was changed")
 	made[[]cluster.Deleted](t, api+"users/alice/delete", `{"name":"alice"}`)
 	awaitChanges(t, b)
-	refused(t, api+"users/alice/delete", `{"name":"alice"}`, http.StatusNotFound, "there is no user alice")
+	refused(t, api+"users/alice/delete", `{"name":"alice"}`, http.StatusNotFound, "look up user alice")
 	if left := ask[pages.Access](t, api+"access").Users[2]; len(left.Mechanisms)+len(left.Rules) > 0 { // her limit is still there
 		t.Errorf("%+v", left)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/internal/audit"
 	"ottla/internal/auth"
 	"ottla/internal/console/pages"
@@ -43,19 +44,24 @@ func personOf(r *http.Request) *auth.Session {
 	}
 }
 
-// A changeFunc is a method of [pages.Pages] that makes a change. Its context has the person.
-type changeFunc[T any] func(p *pages.Pages, ctx context.Context, name string, wanted T, dryRun bool) (pages.Change, error)
-
 // writesRecords adds an entry to the audit trail for a change that only produces records. Brokers
 // record all other changes themselves.
-func writesRecords[T any](trail audit.Recorder, action string, to audit.Type, do changeFunc[T]) changeFunc[T] {
-	return func(p *pages.Pages, ctx context.Context, name string, wanted T, dryRun bool) (pages.Change, error) {
-		made, err := do(p, ctx, name, wanted, dryRun)
-		e := audit.New(action, to, name)
-		if e.Unconfirmed = err != nil && statusOf(err) == http.StatusServiceUnavailable; !dryRun && (err == nil || e.Unconfirmed) {
-			trail.Record(ctx, e)
+func writesRecords[T, R any](trail audit.Recorder, action string, to audit.Type, makePlan planFunc[T, R]) planFunc[T, R] {
+	return func(p *pages.Pages, ctx context.Context, name string, wanted T) (*admin.Plan[R], error) {
+		plan, err := makePlan(p, ctx, name, wanted)
+		if err != nil {
+			return nil, err
 		}
-		return made, err
+		apply := plan.Apply
+		plan.Apply = func(ctx context.Context) (R, error) {
+			result, err := apply(ctx)
+			e := audit.New(action, to, name)
+			if e.Unconfirmed = err != nil && statusOf(err) == http.StatusServiceUnavailable; err == nil || e.Unconfirmed {
+				trail.Record(ctx, e)
+			}
+			return result, err
+		}
+		return plan, nil
 	}
 }
 

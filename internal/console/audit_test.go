@@ -55,6 +55,7 @@ func TestEveryChangeNamesThePerson(t *testing.T) {
 		{"groups/{name}/delete", "billing", `{"name":"billing"}`, "delete", audit.Group},
 		{"configs", "", `{"configs":{"log.retention.ms":"1d"}}`, "alter", audit.Broker},
 		{"users", "", `{"name":"eve","password":"secret of eve"}`, "alter", audit.User}, // by its second mechanism
+		{"users/{name}/password", "eve", `{"password":"another secret"}`, "alter", audit.User},
 		{"balance", "", `{"paused":true}`, "alter", audit.Broker},
 		{"acls", "", acls, "create", audit.ACL},
 		{"acls/delete", "", acls, "delete", audit.ACL},

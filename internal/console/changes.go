@@ -1,16 +1,22 @@
 package console
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
+	"reflect"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/admin"
 	"ottla/internal/audit"
 	"ottla/internal/auth"
+	"ottla/internal/base/humanize"
 	"ottla/internal/console/pages"
 )
 
@@ -18,8 +24,8 @@ import (
 const maxChange = 2 << 20
 
 // handleChanges answers requests that change the cluster. Each is a POST of JSON, and is answered
-// with a [pages.Change]. With the parameter dry_run nothing changes, and the answer says what
-// would.
+// with a [pages.Change]. With the parameter dry_run nothing changes, and the answer is the plan.
+// The parameter plan confirms that one: the node plans again, and applies only the same.
 //
 // guard.go decides from where changes are accepted; GET /api/v1/changes tells a page beforehand.
 // Package pages checks the rights of the visitor.
@@ -49,6 +55,7 @@ func changeRoutes(a *asked, trail audit.Recorder) map[string]http.Handler {
 		"balance":                     change(a, (*pages.Pages).PauseBalance),
 		"mirrors/{name}/pause":        change(a, (*pages.Pages).PauseMirror),
 		"users":                       change(a, (*pages.Pages).CreateUser),
+		"users/{name}/password":       change(a, (*pages.Pages).ChangePassword),
 		"users/{name}/delete":         change(a, (*pages.Pages).DeleteUser),
 		"acls":                        change(a, (*pages.Pages).CreateACLs),
 		"acls/delete":                 change(a, (*pages.Pages).DeleteACLs),
@@ -57,14 +64,13 @@ func changeRoutes(a *asked, trail audit.Recorder) map[string]http.Handler {
 }
 
 // change answers a request for a change. The path names what is changed, the body says how.
-func change[T any](a *asked, do changeFunc[T]) http.Handler {
+func change[T, R any](a *asked, makePlan planFunc[T, R]) http.Handler {
 	return whenReady(a, func(w http.ResponseWriter, r *http.Request) {
 		var wanted T
 		if err := decode(http.MaxBytesReader(w, r.Body, maxChange), &wanted); err != nil {
 			refuse(w, http.StatusBadRequest, err)
 			return
 		}
-		dryRun := r.URL.Query().Has("dry_run")
 		a.source.Forget() // so that the decision is not about what was a second ago
 		defer a.source.Forget()
 		person := personOf(r)
@@ -74,14 +80,25 @@ func change[T any](a *asked, do changeFunc[T]) http.Handler {
 			return
 		}
 		defer done()
-		made, err := do(p, auth.With(r.Context(), person), r.PathValue("name"), wanted, dryRun)
+		ctx, name := auth.With(r.Context(), person), r.PathValue("name")
+		plan, err := makePlan(p, ctx, name, wanted)
 		if err != nil {
 			refuse(w, statusOf(err), err)
 			return
 		}
+		made := pages.Preview(plan)
+		if !r.URL.Query().Has("dry_run") {
+			if made, err = pages.Apply(ctx, plan, r.URL.Query().Get("plan"), name, wanted); err != nil {
+				refuse(w, statusOf(err), err)
+				return
+			}
+		}
 		sendNew(w, http.StatusOK, made)
 	})
 }
+
+// A planFunc is a method of [pages.Pages] that plans a change. Its context has the person.
+type planFunc[T, R any] func(p *pages.Pages, ctx context.Context, name string, wanted T) (*admin.Plan[R], error)
 
 // decode reads a value from JSON, and nothing behind it.
 func decode(from io.Reader, into any) error {
@@ -90,6 +107,15 @@ func decode(from io.Reader, into any) error {
 	err := in.Decode(into)
 	if err == nil && in.More() {
 		err = errors.New("more data follows it")
+	}
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && reflect.Zero(e.Type).CanInt() {
+		return fmt.Errorf("%s must be a whole number of at most %s", e.Field, humanize.Count(int64(math.MaxInt64)>>(64-e.Type.Bits())))
+	}
+	if errors.As(err, new(*time.ParseError)) {
+		return errors.New("the time must be one such as 2026-01-02T15:04:05Z, with a year of four digits")
+	}
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return fmt.Errorf("a change may have at most %s here; use the command line for a larger one", humanize.ExactBytes(maxChange))
 	}
 	if err != nil {
 		return fmt.Errorf("the body is not the JSON of this change: %w", err)
@@ -103,7 +129,9 @@ func statusOf(err error) int {
 	switch {
 	case errors.As(err, new(*pages.InputError)):
 		return http.StatusBadRequest
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
+	case errors.Is(err, admin.ErrStale):
+		return http.StatusPreconditionFailed
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.ResourceNotFound):
 		return http.StatusNotFound
 	case errors.As(err, &kafka) && !kafka.Retriable:
 		return http.StatusConflict

@@ -1,5 +1,5 @@
-// Changes. Each opens a form in a dialog, and says what it would do before it does it. The brokers check that
-// and write the sentences. What is typed after a preview makes that void.
+// Changes. Each opens a form in a dialog, and says what it would do before it does it. The node makes that plan
+// and writes the sentences. The confirmation names the plan, and what is typed after asking for it makes it void.
 'use strict';
 
 // changing returns a button that opens a form, change opens it.
@@ -12,6 +12,7 @@ const { changing, change } = (() => {
   const onlyFor = (goal, field, shown) => { field.dataset.for = goal; field.hidden = !shown; return field; }; // goal is a value of the form's first list
   const digits = text => text ? Number(text) : undefined; // what is undefined is not sent
   const pairs = text => text.split('\n').filter(l => l.trim()).map(l => { const [key, ...value] = l.split('='); return [key.trim(), value.join('=').trim()]; });
+  const newPassword = () => Array.from(crypto.getRandomValues(new Uint8Array(26)), b => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[b % 32]).join('');
   function header(text) { // its value stays as it was typed
     const at = text.indexOf('=');
     if (at < 0) throw new Error(`The header “${text}” has no value. Write it as name=value.`);
@@ -71,22 +72,26 @@ const { changing, change } = (() => {
     cancelMove: ({ name, setting }) => ({
       title: `Cancel a reassignment of ${name}`, path: `${topicPath(name)}/reassignments`, act: 'Cancel it', body: () => ({ partitions: [Number(setting)], cancel: true }),
     }),
-    abort: ({ name }) => ({ title: `Abort the transaction of ${name}`, path: `/transactions/${encodeURIComponent(name)}/abort`, act: 'Abort it', typed: name }),
+    abort: ({ name }) => ({ title: `Abort the transaction of ${name}`, path: `/transactions/${segment(name)}/abort`, act: 'Abort it', typed: name }),
     seek: ({ name }) => ({
       title: `Reset offsets of ${name}`, path: `${groupPath(name)}/seek`, act: 'Reset them',
       fields: [choice('to', 'To', [['earliest', 'earliest'], ['latest', 'latest'], ['time', 'a time'], ['offset', 'an offset']], 'earliest'),
         onlyFor('time', line('time', 'Local time', { type: 'datetime-local', step: 1 })), onlyFor('offset', whole('offset', 'Offset')),
         choice('topic', 'Topic', [['', 'all topics that it reads'], ...[...new Set(get(groupPath(name)).partitions.map(p => p.topic))].map(t => [t, t])], ''), whole('partition', 'Partition', { placeholder: 'all' })],
-      body: f => ({ to: f.to, offset: f.to === 'offset' ? digits(f.offset) ?? -1 : undefined, time: f.to === 'time' && f.time ? new Date(f.time).toISOString() : undefined,
+      body: f => ({ to: f.to, offset: f.to === 'offset' ? digits(f.offset) : undefined, time: f.to === 'time' && f.time ? new Date(f.time).toISOString() : undefined,
         topic: f.topic, partition: digits(f.partition) }),
     }),
     replay: ({ name }) => ({ title: `Replay dead letters of ${name}`, path: `${groupPath(name)}/replay`, act: 'Replay them' }),
     deleteGroup: ({ name }) => ({ title: `Delete ${name}`, path: `${groupPath(name)}/delete`, act: 'Delete it', typed: name, then: () => go('/groups') }),
     createUser: () => {
-      const password = Array.from(crypto.getRandomValues(new Uint8Array(26)), b => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[b % 32]).join('');
+      const password = newPassword();
       return { title: 'Create a user', path: '/users', act: 'Create it', password, fields: [line('name', 'Name', { required: true })], body: f => ({ name: f.name.trim(), password }) };
     },
-    deleteUser: ({ name }) => ({ title: `Delete ${name}`, path: `/users/${encodeURIComponent(name)}/delete`, act: 'Delete it', typed: name }),
+    changePassword: ({ name }) => {
+      const password = newPassword();
+      return { title: `Change the password of ${name}`, path: `/users/${segment(name)}/password`, act: 'Change it', password, body: () => ({ password }) };
+    },
+    deleteUser: ({ name }) => ({ title: `Delete ${name}`, path: `/users/${segment(name)}/delete`, act: 'Delete it', typed: name }),
     allow: () => ({
       title: 'Add an ACL', path: '/acls', act: 'Add it',
       fields: [line('principal', 'User', { required: true, placeholder: '* for all users' }), choice('permission', 'Permission', [['ALLOW', 'allow'], ['DENY', 'deny, which overrides allow']], 'ALLOW'),
@@ -114,7 +119,8 @@ const { changing, change } = (() => {
     resumeMirror: ({ name }) => ({ title: `Resume ${name}`, path: `${mirrorPath(name)}/pause`, act: 'Resume it', body: () => ({ paused: false }) }),
   };
 
-  let form = null, body = null, busy = false; // what the dialog is about, and what the preview was of
+  let form = null; // what the dialog is about
+  let asking = null; // aborts the request for a preview that is under way
   const part = name => $('change').querySelector(`[data-part=${name}]`);
   const close = () => h('button', { type: 'button', 'data-do': 'closeChange' }, 'Close');
 
@@ -125,71 +131,104 @@ const { changing, change } = (() => {
   async function open(el) {
     const dialog = $('change'), { change: kind, ...about } = el.dataset;
     await Promise.all([ask('/changes'), kind === 'produce' && askSchemas(topicPath(about.name)), (kind === 'reassign' || kind === 'alter' && !about.name) && ask('/brokers')]);
-    form = forms[kind](about); body = null;
+    form = forms[kind](about);
     const refusal = facts.get('/changes')?.error;
     dialog.replaceChildren(h('div', h('h2', { id: 'change-title' }, form.title),
       refusal ? [problem(refusal), h('p.do', close())] : [
         form.fields && h('form', { 'data-part': 'fields' }, form.fields, h('p.do', h('button.button', 'Preview'), close())),
         h('div', { 'data-part': 'outcome' })]));
     dialog.showModal();
-    if (!form.fields && !refusal) send(true);
+    if (!form.fields && !refusal) preview();
   }
-  const tell = (...parts) => part('outcome').replaceChildren(...h('div', parts).childNodes);
+  const values = name => Object.fromEntries(new FormData(part(name)));
+  // tell replaces the outcome. It is scrolled to, since a long form may fill the dialog.
+  function tell(...parts) {
+    part('outcome').replaceChildren(...h('div', parts).childNodes);
+    part('outcome').scrollIntoView({ block: 'nearest' });
+  }
   const problem = text => h('p.answer.critical', { role: 'alert' }, icon('critical'), h('span', text));
+  const waiting = text => h('p.note', { role: 'status' }, text);
+  const fail = text => tell(problem(text), !form.fields && h('p.do', h('button.button', { type: 'button', 'data-again': true }, 'Try again'), close()));
+  function forgetPlan() {
+    asking?.abort();
+    if (form) form.planned = null;
+  }
 
-  // send asks for a preview, or has it done.
-  async function send(preview) {
-    if (busy) return;
-    const values = name => Object.fromEntries(new FormData(part(name)));
-    try {
-      if (preview) body = form.body ? form.body(form.fields ? values('fields') : {}) : {};
-      else if (form.typed) body = values('confirm');
-    } catch (refusal) { return tell(problem(refusal.message)); }
-    busy = true;
-    const mine = form, answered = await post(form.path + (preview ? '?dry_run' : ''), body);
-    busy = false;
-    if (mine !== form || !$('change').open) return;
-    if (answered.error) return tell(problem(answered.error), !form.fields && h('p.do', close()));
-    if (preview) return show(answered);
+  // preview asks for the plan of what the form has now. why says what was wrong with the last one.
+  async function preview(why) {
+    forgetPlan();
+    let body;
+    try { body = form.body?.(form.fields ? values('fields') : {}) ?? {}; } catch (refusal) { return fail(refusal.message); }
+    tell(waiting('Checking…'), !form.fields && h('p.do', close()));
+    const { signal } = asking = new AbortController(), plan = await post(`${form.path}?dry_run`, body, signal);
+    if (signal.aborted) return;
+    if (!plan || plan.error) return fail(plan?.error ?? 'This node has not responded. Nothing was changed.');
+    form.planned = { body, plan };
+    show(plan, why);
+  }
+  // confirm has the plan applied that is shown. Meanwhile the dialog takes no input but Escape.
+  async function confirm() {
+    const mine = form, { body, plan } = form.planned, step = part('confirm'), typed = form.typed && values('confirm'), focused = document.activeElement;
+    const lock = on => { for (const f of $('change').querySelectorAll('form')) f.inert = on; };
+    const tellBelow = note => { part('progress').replaceChildren(note); note.scrollIntoView({ block: 'nearest' }); };
+    if (step.inert) return;
+    lock(true);
+    tellBelow(waiting('Applying…'));
+    const made = await post(`${form.path}?plan=${plan.plan}`, typed || { ...body, offsets: plan.offsets })
+      ?? { error: 'This node has not responded. The change may or may not have been applied.' };
+    const isOpen = mine === form;
+    if (isOpen) lock(false);
+    if (made.error && !isOpen) return say(made.error);
+    if (made.stale) return preview(made.error);
+    if (made.error && typed && typed.name !== mine.typed) { focused.focus(); return tellBelow(problem(made.error)); }
+    if (made.error) { forgetPlan(); return fail(made.error); }
     for (const path of [...facts.keys()]) if (path !== '/cluster' && path !== '/visitor') facts.delete(path); // they are of before
-    if (form.password) { showPassword(answered.answer); refresh(); return; }
-    $('change').close();
-    say(answered.answer.text);
-    form.then ? form.then(body) : refresh();
+    if (mine.password) { showPassword(made.answer, mine.password); refresh(); return; }
+    if (isOpen) $('change').close();
+    say(made.answer.text);
+    mine.then && isOpen ? mine.then(body) : refresh();
   }
-  async function post(path, value) {
+  // post returns nothing if the node has not responded in time.
+  async function post(path, value, cancel) {
+    const signal = AbortSignal.any([AbortSignal.timeout(requestTimeout), cancel].filter(Boolean));
     try {
-      return await (await fetch('/api/v1' + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(value) })).json();
-    } catch { return { error: 'This node does not respond. The change may or may not have been applied.' }; }
+      const response = await fetch('/api/v1' + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(value), signal });
+      const made = await response.json();
+      return response.ok || made.error ? { ...made, stale: response.status === 412 } : null;
+    } catch { return null; }
   }
-  function show(made) {
-    const said = made.answer.severity ? answer(made.answer) : h('p.answer', made.answer.text);
+  function show(plan, why) {
+    const said = plan.answer.severity ? answer(plan.answer) : h('p.answer', plan.answer.text);
     said.tabIndex = -1;
-    tell(said, made.notes.map(n => h('p.note', n)),
+    tell(why && problem(`${why[0].toUpperCase()}${why.slice(1)}. This is the new plan.`), said, plan.losses.map(text => h('p', h('strong', text))), plan.notes.map(n => h('p.note', n)),
       h('form', { 'data-part': 'confirm' }, form.typed && line('name', `To ${form.act.toLowerCase()}, type ${form.typed}`, { required: true }), h('p.do', h('button.button', form.act), !form.fields && close())),
-      h('p.note', 'The same in a terminal ', command(made.command)), form.path.endsWith('/seek') && moves(made.result));
+      h('div', { 'data-part': 'progress' }), h('p.note', 'The same in a terminal ', command(plan.command)), form.path.endsWith('/seek') && moves(plan.result));
     said.focus();
   }
   // showPassword shows a password that only this page knows, until the dialog is closed.
-  function showPassword(said) {
+  function showPassword(said, password) {
     const text = h('p.answer', { tabindex: -1 }, `${said.text} The password is`);
-    part('fields').remove();
-    tell(text, h('p', command(form.password)), h('p.note', 'Copy it now: it cannot be retrieved later.'), h('p.do', close()));
+    forgetPlan();
+    form = null;
+    $('change').replaceChildren(h('div', h('h2', { id: 'change-title' }, 'New password'), text, h('p', command(password)), h('p.note', 'Copy it now: it cannot be retrieved later.'), h('p.do', close())));
+    if (!$('change').open) $('change').showModal();
     text.focus();
   }
   const moves = list => table('seek', 'New offsets of the group', [
     ['Partition', s => `${s.topic}-${s.partition}`], ['From', s => orDash(s.before), { num: true }], ['To', s => count(s.after), { num: true }],
-    ['Records', s => { const n = s.after - Math.max(s.before, s.start_offset); return s.before < 0 || !n ? '–' : n > 0 ? `${count(n)} skipped` : `${count(-n)} again`; }, { num: true }],
+    ['Offsets', s => { const n = s.after - Math.max(s.before, s.start_offset); return s.before < 0 || !n ? '–' : n > 0 ? `${count(n)} forward` : `${count(-n)} back`; }, { num: true }],
   ], list, { key: s => `${s.topic}-${s.partition}` });
 
-  document.addEventListener('close', ({ target }) => { if (target.id === 'change') { target.replaceChildren(); form = body = null; } }, true); // a password may be there
+  document.addEventListener('close', ({ target }) => { if (target.id === 'change' && !target.open) { target.replaceChildren(); forgetPlan(); form = null; } }, true); // a password may be there
   document.addEventListener('submit', e => {
     const step = e.target.dataset.part;
-    if (step) { e.preventDefault(); send(step === 'fields'); }
+    if (step) { e.preventDefault(); step === 'fields' ? preview() : confirm(); }
   });
+  document.addEventListener('click', e => { if (e.target.dataset?.again != null) preview(); });
   document.addEventListener('input', e => {
     if (e.target.form?.dataset.part !== 'fields') return;
-    tell();
+    forgetPlan();
+    part('outcome').replaceChildren();
     if (e.target === part('fields').querySelector('select')) for (const field of part('fields').querySelectorAll('[data-for]')) field.hidden = field.dataset.for !== e.target.value;
   });
   return { change: open, changing: (kind, text, about = {}) => h('button', { type: 'button', 'data-do': 'change', 'data-change': kind, 'data-name': about.name, 'data-setting': about.setting, 'aria-label': about.label }, text) };

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	neturl "net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,6 +28,10 @@ func post(t *testing.T, url, body string, header ...string) (status int, answer 
 // made makes a change, which has to succeed. T is the type of its result.
 func made[T any](t *testing.T, url, body string) (c pages.Change, result T) {
 	t.Helper()
+	if !strings.Contains(url, "?") { // as the page does
+		preview, _ := made[any](t, url+"?dry_run", body)
+		url += "?plan=" + preview.Plan
+	}
 	c.Result = &result
 	status, answer := post(t, url, body)
 	if err := json.Unmarshal([]byte(answer), &c); err != nil || status != http.StatusOK || c.Answer.Text == "" {
@@ -61,6 +66,9 @@ func TestChangeTopic(t *testing.T) {
 	}
 	refused(t, url+"topics", body, http.StatusConflict, "choose another name")
 	refused(t, url+"topics", `{"name":"a b"}`, http.StatusConflict, "letters, digits")
+	refused(t, url+"topics", `{"name":"a","partitions":0}`, http.StatusBadRequest, "at least 1 partition")
+	refused(t, url+"topics", `{"name":"a","replicas":70000}`, http.StatusBadRequest, "replicas must be a whole number of at most 32,767")
+	refused(t, url+"topics", `{"name":"a","partitions":1.5}`, http.StatusBadRequest, "partitions must be a whole number")
 	refused(t, url+"topics", `{"nam":"a"}`, http.StatusBadRequest, "nam")
 
 	if _, added := made[cluster.PartitionsAdded](t, url+"topics/hello/partitions", `{"partitions":5}`); added.Before != 2 || added.After != 5 {
@@ -69,11 +77,11 @@ func TestChangeTopic(t *testing.T) {
 	refused(t, url+"topics/hello/partitions?dry_run", `{"partitions":1}`, http.StatusConflict, "can only be added")
 
 	preview, _ = made[[]cluster.Change](t, url+"topics/hello/configs?dry_run", `{"configs":{"retention.ms":"1h"}}`)
-	if preview.Answer.Text != "Sets retention.ms of topic hello to 1 hour; it is 1 day." || preview.Answer.Severity != "warning" || preview.Command != "ottla config set topic hello retention.ms=1h" {
+	if preview.Answer.Text != "Sets retention.ms of topic hello to 1 hour; it is 1 day." || preview.Answer.Severity != "" || preview.Command != "ottla config set topic hello retention.ms=1h" {
 		t.Errorf("%+v", preview)
 	}
 	preview, _ = made[[]cluster.Change](t, url+"topics/hello/configs", `{"configs":{"retention.ms":null}}`)
-	if preview.Answer.Text != "Reset retention.ms of topic hello to its default." || preview.Command != "ottla config unset topic hello retention.ms" {
+	if preview.Answer.Text != "Reset retention.ms of topic hello to 7 days." || preview.Command != "ottla config unset topic hello retention.ms" {
 		t.Errorf("%+v", preview)
 	}
 	refused(t, url+"topics/hello/configs", `{"configs":{"retention.ms":"soon"}}`, http.StatusBadRequest, "is not a duration")
@@ -86,13 +94,22 @@ func TestChangeTopic(t *testing.T) {
 	if _, r := made[cluster.Record](t, url+"topics/hello/records", `{"key":"k","value":"x","partition":3}`); r.Partition != 3 || r.Offset != 0 {
 		t.Errorf("%+v", r)
 	}
+	refused(t, url+"topics/hello/records?dry_run", `{"value":"`+strings.Repeat("x", 1_200_000)+`"}`, http.StatusBadRequest, "max.message.bytes")
+	refused(t, url+"topics/hello/configs", `{"configs":{"cleanup.policy":"compact"}}`, http.StatusBadRequest, "needs a confirmation")
+	made[any](t, url+"topics/hello/configs", `{"configs":{"cleanup.policy":"compact","retention.ms":"3d"}}`)
+	await(t, url+"topics/hello", func(page pages.TopicDetail) bool {
+		return slices.ContainsFunc(page.Settings, func(s pages.Setting) bool {
+			return s.Key == "retention.ms" && s.Source == "topic" && s.Default != nil && *s.Default == "604800000"
+		})
+	})
+	refused(t, url+"topics/hello/records?dry_run", `{"value":"x"}`, http.StatusBadRequest, "without a key")
 	refused(t, url+"topics/hello/records", `{"value":"x","partition":9}`, http.StatusNotFound, "hello-9")
 
 	preview, _ = made[[]cluster.Deleted](t, url+"topics/hello/delete?dry_run", `{}`)
-	if preview.Answer.Text != "Permanently deletes hello with 1 record in 5 partitions." {
+	if preview.Answer.Text != "Deletes 1 topic with 5 partitions: hello." || preview.Losses[0] != "All its records are deleted (it has up to 1 record)." {
 		t.Errorf("%+v", preview)
 	}
-	refused(t, url+"topics/hello/delete", `{"name":"helo"}`, http.StatusBadRequest, "nothing was deleted")
+	refused(t, url+"topics/hello/delete", `{"name":"helo"}`, http.StatusBadRequest, "nothing was changed")
 	made[[]cluster.Deleted](t, url+"topics/hello/delete", `{"name":"hello"}`)
 	if resp, _ := get(t, url+"topics/hello"); resp.StatusCode != http.StatusNotFound {
 		t.Errorf("the topic is still there: status %d", resp.StatusCode)
@@ -106,19 +123,22 @@ func TestSeekGroup(t *testing.T) {
 	url := b.ConsoleURL() + "/api/v1/groups/a%2Fb%20c"
 	produceAndCommit(t, b.Addr())
 	for body, want := range map[string]string{
-		`{"to":"earliest"}`:                               "The group reads 1 record again.",
-		`{"to":"latest"}`:                                 "The group skips 2 records.",
-		`{"to":"offset","offset":2}`:                      "The group skips 1 record.",
-		`{"to":"offset","offset":1}`:                      "The offsets do not change: the group skips nothing, and reads nothing again.",
-		`{"to":"time","time":"2020-01-01T00:00:00Z"}`:     "The group reads 1 record again.",
-		`{"to":"latest","topic":"hello"}`:                 "The group skips 2 records and begins in 1 partition without a committed offset.",
-		`{"to":"latest","topic":"hello","partition":1}`:   "The group skips 2 records.",
-		`{"to":"earliest","topic":"hello","partition":0}`: "The group begins in 1 partition without a committed offset.",
+		`{"to":"earliest"}`:                               "The group reads up to 1 record again.",
+		`{"to":"latest"}`:                                 "The group skips up to 2 records.",
+		`{"to":"offset","offset":2}`:                      "The group skips up to 1 record.",
+		`{"to":"offset","offset":1}`:                      "The group skips nothing, and reads nothing again.",
+		`{"to":"time","time":"2020-01-01T00:00:00Z"}`:     "The group reads up to 1 record again.",
+		`{"to":"latest","topic":"hello"}`:                 "The group skips up to 2 records.",
+		`{"to":"latest","topic":"hello","partition":1}`:   "The group skips up to 2 records.",
+		`{"to":"earliest","topic":"hello","partition":0}`: "The group skips nothing, and reads nothing again.",
 	} {
-		if c, _ := made[[]cluster.Seek](t, url+"/seek?dry_run", body); c.Answer.Text != want {
-			t.Errorf("%s: %s, want %s", body, c.Answer.Text, want)
+		if c, _ := made[[]cluster.Seek](t, url+"/seek?dry_run", body); !strings.HasSuffix(strings.TrimSpace(c.Answer.Text+" "+strings.Join(c.Losses, " ")), want) {
+			t.Errorf("%s: %+v, want %s", body, c, want)
 		}
 	}
+	refused(t, url+"/seek", `{"to":"offset"}`, http.StatusBadRequest, "an offset is required")
+	refused(t, url+"/seek", `{"to":"offset","offset":1e30}`, http.StatusBadRequest, "offset must be a whole number")
+	refused(t, url+"/seek", `{"to":"time","time":"1960-01-01T00:00:00Z"}`, http.StatusBadRequest, "before 1970")
 	refused(t, url+"/seek", `{"to":"end"}`, http.StatusBadRequest, "earliest, latest, offset or time")
 	refused(t, url+"/seek", `{"to":"latest","topic":"none"}`, http.StatusNotFound, "none")
 	c, moved := made[[]cluster.Seek](t, url+"/seek", `{"to":"offset","offset":2}`)
@@ -141,6 +161,7 @@ func TestSeekGroup(t *testing.T) {
 	refused(t, url+"/delete?dry_run", `{}`, http.StatusConflict, "stop its members first")
 	member.Close()
 	made[[]cluster.Deleted](t, url+"/delete", `{"name":"a/b c"}`)
+	refused(t, url+"/seek", `{"to":"latest","topic":"hello"}`, http.StatusNotFound, "GROUP_ID_NOT_FOUND")
 	if resp, _ := get(t, url); resp.StatusCode != http.StatusNotFound {
 		t.Errorf("the group is still there: status %d", resp.StatusCode)
 	}
@@ -156,7 +177,7 @@ func TestChangeBrokers(t *testing.T) {
 	}
 	refused(t, url+"configs?dry_run", `{"configs":{"node.id":"7"}}`, http.StatusConflict, "node.id")
 	c, _ = made[[]cluster.Change](t, url+"configs?dry_run", `{"configs":{"log.retention.ms":null}}`)
-	if !strings.HasPrefix(c.Answer.Text, "Resets log.retention.ms of all brokers to ") || !strings.HasSuffix(c.Answer.Text, "; it is 2 days.") {
+	if c.Answer.Text != "Resets log.retention.ms of all brokers to 7 days; it is 2 days." || c.Answer.Severity != "" {
 		t.Errorf("%+v", c)
 	}
 	made[any](t, url+"balance", `{"paused":true}`)

@@ -166,7 +166,7 @@ func TestRightsOfChanges(t *testing.T) {
 		"DELETE GROUP billing":       {{"groups/billing/delete", `{"name":"billing"}`}},
 		"ALTER_CONFIGS CLUSTER": {
 			{"configs", `{"configs":{"log.retention.ms":"1h"}}`}, {"balance", `{"paused":true}`}, {"quotas", `{"user":"vera","key":"producer_byte_rate","value":"1M"}`}},
-		"ALTER CLUSTER": {{"users", `{"name":"eve","password":"x"}`}, {"users/admin/delete", `{"name":"admin"}`}, {"acls", acls}, {"acls/delete", acls},
+		"ALTER CLUSTER": {{"users", `{"name":"eve","password":"x"}`}, {"users/admin/password", `{"password":"x"}`}, {"users/admin/delete", `{"name":"admin"}`}, {"acls", acls}, {"acls/delete", acls},
 			{"topics/orders/reassignments", `{"partitions":[0],"brokers":[1]}`}},
 	} {
 		for _, c := range changes {

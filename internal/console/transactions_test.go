@@ -35,7 +35,7 @@ func TestTransactions(t *testing.T) {
 	refused(t, abort, `{"name":"shop/1"}`, http.StatusForbidden, "WRITE on transactional id shop/1")
 	s.grant("ALLOW WRITE TRANSACTIONAL_ID shop…")
 	made[any](t, abort+"?dry_run", `{}`)
-	refused(t, abort, `{"name":"shop"}`, http.StatusBadRequest, "nothing was aborted")
+	refused(t, abort, `{"name":"shop"}`, http.StatusBadRequest, "nothing was changed")
 	refused(t, s.vera+"/api/v1/transactions/shop2/abort", `{"name":"shop2"}`, http.StatusNotFound, "shop2")
 	if _, aborted := made[[]admin.Txn](t, abort, `{"name":"shop/1"}`); len(aborted[0].Partitions) != 1 {
 		t.Errorf("%+v", aborted)

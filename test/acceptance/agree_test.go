@@ -355,7 +355,7 @@ func (c *trio) setting(t *testing.T) {
 	for range 8 {
 		c.write(t, &kgo.Record{Topic: "logs", Value: bytes.Repeat([]byte("x"), 600_000)})
 	}
-	if changes := command[admin.Change](t, c, "config set topic logs retention.bytes=1000000"); len(changes) != 1 {
+	if changes := command[admin.Change](t, c, "config set topic logs retention.bytes=1000000 --yes"); len(changes) != 1 {
 		t.Errorf("changed was %+v", changes)
 	}
 	start := func(partitions []admin.Partition) float64 { return float64(partitions[0].Start) }

@@ -81,7 +81,7 @@ func writeTieringDisabled(t *testing.T, s site) {
 		"min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
 	produceHourly(w, "t", "a=0", "a")
 	await(t, "1", func() string { return offsetsAt(w, "t", earliestLocalOffset) })
-	n.run(t, "config", "set", "topic", "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	n.run(t, "config", "set", "topic", "t", "remote.storage.enable=false", "remote.log.delete.on.disable=true", "--yes")
 	await(t, "1", func() string { return offsetsAt(w, "t", earliestOffset) })
 	n.stop(t)
 }

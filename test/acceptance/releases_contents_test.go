@@ -136,7 +136,7 @@ func writeTrimmed(t *testing.T, n *dataNode) {
 		checkpoint, _ := readIfThere(t, filepath.Join(n.root, "data", "log-start-offset-checkpoint"))
 		return words(strings.Contains(checkpoint, trimmedTopic+" 0 2\n"))
 	})
-	n.run(t, "config", "set", "cluster", "log.cleaner.delete.retention.ms=12345678")
+	n.run(t, "config", "set", "cluster", "log.cleaner.delete.retention.ms=12345678", "--yes")
 }
 
 func checkTrimmed(t *testing.T, n *dataNode) {

@@ -375,7 +375,7 @@ func writeChecksums(t *testing.T, s site) {
 	produceHourly(dial(t, n.address), "txn", "k=later")
 	w := n.create(t, "compacted", "segment.ms=60000", "min.cleanable.dirty.ratio=0")
 	produceHourly(w, "compacted", "a=0", "a=1", "b=2", "a=3", "a=4", "c=5")
-	n.run(t, "config", "set", "topic", "compacted", "cleanup.policy=compact")
+	n.run(t, "config", "set", "topic", "compacted", "cleanup.policy=compact", "--yes")
 	await(t, betweenGaps, func() string { return n.readAll(t, "compacted", 5) })
 	for len(s.find(t, "data/ottla-scrub-checkpoint")) == 0 { // a minute after the start
 		must(t, sleep.For(t.Context(), time.Second))

@@ -59,7 +59,7 @@ func testBroker(t *testing.T, ottla, url string, store objstore.Store) {
 	if got := command("", "tier list -o name "+url); got != "deleted\nexpired\n" {
 		t.Errorf("tier list prints %q", got)
 	}
-	command("", "config set topic expired retention.ms=1")
+	command("", "config set topic expired retention.ms=1 --yes")
 	command("", "topic delete deleted --yes")
 	eventually(t, func() error {
 		if left := append(segmentObjects(t, store, "expired"), list(t, store, "deleted")...); len(left) > 0 {

@@ -4,8 +4,8 @@
 // Read [NewPlan], then [Plan.Run]. In a topic that the group names, the progress of replays is the
 // committed offsets of [protocol.ReplayGroup]. In a built-in one it is the log start offset, which
 // neither expires nor needs another group's ACLs. Both pass a letter only after its job is
-// acknowledged. So a replay that is interrupted, or runs twice at once, may repeat jobs, and loses
-// none.
+// acknowledged. So a replay that is interrupted may repeat jobs, and loses none. Replays of one
+// group take turns: see lock.go.
 package deadletters
 
 import (
@@ -58,6 +58,8 @@ type Options struct {
 	To      string   // the topic for all jobs; empty for the one that each came from
 	Limit   int64    // the most jobs to replay; 0 for all
 	Discard bool     // pass the letters without producing their jobs
+	// Offsets are those of an earlier plan, so that later letters are left out; may be nil.
+	Offsets admin.PlannedOffsets
 	// MaxLetterBytes is the most memory for one letter, or 0 for any. A larger one is refused.
 	MaxLetterBytes int
 	// AuthorizeWrite is for a caller whose client has more rights than its user. It is called once
@@ -142,23 +144,45 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// Notes returns what a user should know before the plan is run, as sentences.
-func (p *Plan) Notes() (notes []string) {
-	if p.Preview.Jobs > 0 && !p.Discard {
-		notes = append(notes, "Other share groups skip the replayed jobs. Consumer groups read them as new records.")
+// Change returns the plan as front ends display and apply it.
+func (p *Plan) Change() *admin.Plan[Replay] {
+	verb, what := "replay", p.Preview.String()
+	if p.Discard {
+		verb = "discard"
 	}
-	if p.To != "" && p.subscribed[p.To] == nil {
-		notes = append(notes, fmt.Sprintf("Group %s does not read %s yet. It gets these jobs only with share.auto.offset.reset=earliest.", p.Group, p.To))
+	c := &admin.Plan[Replay]{Result: p.Preview, Apply: p.Run, Preview: admin.Preview{
+		Action: verb + " " + what, Effects: []string{verb + "s " + what}, Done: verb + "ed " + what, Refusal: p.Refusal,
+	}}
+	if p.To == "" && !p.Discard {
+		flags := ""
+		if p.Limit > 0 && p.Preview.Jobs == p.Limit {
+			flags = fmt.Sprint("-n ", p.Limit)
+		}
+		c.Command = quote.Command("ottla group replay", flags, p.Group)
+	}
+	for _, s := range p.spans {
+		c.RestOn(passedByAnother, s.topic, s.partition, s.first)
+		c.Offsets.Add(s.topic, s.partition, s.next)
+	}
+	if p.Preview.Jobs > 0 && p.Discard {
+		c.Losses = []string{"the jobs are given up"}
+	} else if p.Preview.Jobs > 0 {
+		c.Warnings = []string{"consumer groups read the replayed jobs as new records; other share groups skip them"}
 	}
 	if p.Preview.Empty > 0 {
-		notes = append(notes, fmt.Sprintf("The replay skips %s without a copy of the job, the first at %s. "+
-			"The job was deleted from its topic, or the group's settings kept no copy.", humanize.Plural(p.Preview.Empty, "dead letter"), p.firstEmpty))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("the replay skips %s without a copy of the job, the first at %s: "+
+			"the job was deleted from its topic, or the group's settings kept no copy", humanize.Plural(p.Preview.Empty, "dead letter"), p.firstEmpty))
+	}
+	if p.To != "" && p.subscribed[p.To] == nil {
+		c.Notef("group %s does not read %s yet; it gets these jobs only with share.auto.offset.reset=earliest", p.Group, p.To)
 	}
 	if p.Preview.More {
-		notes = append(notes, "Further dead letters are left for another replay.")
+		c.Notef("further dead letters are left for another replay")
 	}
-	return notes
+	return c
 }
+
+const passedByAnother = "another replay has passed these dead letters"
 
 func (p *Plan) cursor(s span) *rawlog.Cursor {
 	read := p.logs.Log(topicpartition.ByName{Topic: s.topic, Partition: s.partition})
@@ -194,6 +218,9 @@ func (p *Plan) unreplayed(ctx context.Context, topic string) (spans []span, err 
 		// An offset after the end says nothing about the letters, since the log was truncated.
 		if committed := progress[partition].At; committed <= log.End {
 			s.first = max(committed, log.Start)
+		}
+		if planned, ok := p.Offsets[topic][partition]; ok {
+			s.next = min(s.next, max(planned, s.first))
 		}
 		spans = append(spans, s)
 	}

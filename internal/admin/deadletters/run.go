@@ -21,11 +21,11 @@ const roundJobs, roundBytes = 500, 1 << 20
 
 // Run replays the letters of the plan, and returns what it has replayed, also with an error. That
 // is p.Refusal if nothing else fails. If ctx ends, Run finishes its round first. After any error, a
-// new plan continues the replay.
+// new plan continues the replay. If another replay was first, the error is [admin.ErrStale].
 func (p *Plan) Run(ctx context.Context) (Replay, error) {
 	w := writer{Plan: p, done: p.Preview}
 	w.done.Jobs, w.done.Empty, w.done.DryRun = 0, 0, false
-	if err := w.run(ctx); err != nil {
+	if err := w.runAlone(ctx); err != nil {
 		w.done.More = true
 		return w.done, err
 	}
@@ -37,6 +37,7 @@ type writer struct {
 	*Plan
 	producer      *kgo.Client
 	largeProducer *kgo.Client // for one large job at a time; nil until there is one
+	held          *lock       // nil if the user may not take it
 	done          Replay
 	round         []letter
 	bytes         int // of round
@@ -45,6 +46,39 @@ type writer struct {
 func (w *writer) newProducer(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat(w.Client.Opts(), []kgo.Opt{kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner())}, opts)...)
 }
+
+// runAlone runs the plan under the lock, if it still begins where the replays have got to.
+func (w *writer) runAlone(ctx context.Context) (err error) {
+	if !slices.ContainsFunc(w.spans, span.needsCommit) {
+		return nil
+	}
+	ctx, lost := context.WithCancelCause(ctx)
+	defer lost(nil)
+	if w.held, err = w.lock(ctx, lost); err != nil {
+		return err
+	}
+	if w.held != nil {
+		defer w.held.release()
+	}
+	for _, topic := range w.From {
+		spans, err := w.unreplayed(ctx, topic)
+		if err != nil {
+			return err
+		}
+		for _, now := range spans {
+			if slices.ContainsFunc(w.spans, func(s span) bool { return s.topic == topic && s.partition == now.partition && s.first != now.first }) {
+				return fmt.Errorf("%w: %s", admin.ErrStale, passedByAnother)
+			}
+		}
+	}
+	if err = w.run(ctx); errors.Is(err, context.Canceled) {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return err
+}
+
+// needsCommit reports whether a span has letters, or an offset that could expire.
+func (s span) needsCommit() bool { return s.first < s.next || !records.IsDeadLetterTopic(s.topic) }
 
 func (w *writer) run(ctx context.Context) (err error) {
 	w.producer, err = w.newProducer(kgo.ProducerBatchMaxBytesFn(func(topic string) int32 {
@@ -71,7 +105,7 @@ func (w *writer) run(ctx context.Context) (err error) {
 }
 
 func (w *writer) replay(ctx context.Context, s span) error {
-	if s.first == s.next && records.IsDeadLetterTopic(s.topic) {
+	if !s.needsCommit() {
 		return nil
 	}
 	// A user who cannot commit finds that out before any job is produced. This also renews an
@@ -209,5 +243,8 @@ func (w *writer) commit(ctx context.Context, s span, offset int64) error {
 	}
 	var offsets kadm.Offsets
 	offsets.AddOffset(s.topic, s.partition, offset, -1)
+	if w.held != nil {
+		return w.cluster.CommitAsMember(ctx, protocol.ReplayGroup(w.Group), w.held.member, w.held.generation, offsets)
+	}
 	return w.cluster.CommitOffsets(ctx, protocol.ReplayGroup(w.Group), false, offsets)
 }

@@ -94,35 +94,14 @@ func (s acls) plan(ctx context.Context, p *planner) error {
 	}
 	// They are one step: the first ACL on a resource may lock the caller out of creating more.
 	if create := slices.SortedFunc(maps.Keys(missing), admin.ACL.Compare); len(create) > 0 {
-		p.add(Step{Action: Create, Resource: "ACLs", Details: aclLines(create), run: unvalidated(func(ctx context.Context) error {
-			return inBatches(create, func(batch []admin.ACL) error {
-				_, err := p.admin.CreateACLs(ctx, batch)
-				return err
-			})
-		})})
+		p.add(Step{Action: Create, Resource: "ACLs", Details: aclLines(create),
+			plan: planned(func(context.Context) (*admin.Plan[[]admin.ACL], error) { return p.changes.CreateACLs(create) })})
 	}
 	if len(undeclared) > 0 {
-		step := Step{Action: Delete, Resource: "ACLs", Details: aclLines(undeclared), deletions: len(undeclared), run: unvalidated(func(ctx context.Context) error {
-			return inBatches(undeclared, func(batch []admin.ACL) error { return p.admin.DeleteACLs(ctx, batch) })
-		})}
-		if slices.ContainsFunc(undeclared, func(l admin.ACL) bool { return l.Permission == "DENY" }) {
-			step.Warnings = []string{"deleting an ACL that denies may grant access"}
-		}
-		p.add(step)
+		p.add(Step{Action: Delete, Resource: "ACLs", Details: aclLines(undeclared), deletions: len(undeclared),
+			plan: planned(func(context.Context) (*admin.Plan[[]admin.ACL], error) { return p.changes.DeleteACLs(undeclared) })})
 	}
 	p.weigh("ACLs", len(undeclared), own)
-	return nil
-}
-
-// aclBatch is half of the 10,000 records that a controller writes for one request.
-const aclBatch = 5000
-
-func inBatches(all []admin.ACL, send func([]admin.ACL) error) error {
-	for batch := range slices.Chunk(all, aclBatch) {
-		if err := send(batch); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 

@@ -224,10 +224,8 @@ func topicConfigStep(m *mirrors.Mirror, before, after map[string]string) Step {
 			continue
 		}
 		s.Details = append(s.Details, changed(key, from, to))
-		for _, h := range hazards {
-			if h.key == key && m.TopicCount > 0 && h.loses(before[key], after[key]) {
-				s.Losses = append(s.Losses, h.text)
-			}
+		if m.TopicCount > 0 {
+			s.Losses = append(s.Losses, admin.Hazards(key, before[key], after[key])...)
 		}
 	}
 	return s

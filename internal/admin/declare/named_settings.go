@@ -83,7 +83,7 @@ func (s *namedSettings) plan(ctx context.Context, p *planner) error {
 			continue
 		}
 		d.Resource = admin.Resource{Kind: s.kind, Name: name}
-		errs = append(errs, p.planSettings(d, s.declared[name]))
+		errs = append(errs, p.planSettings(ctx, d, s.declared[name]))
 	}
 	undeclared, existing := 0, 0
 	for _, name := range names {
@@ -92,7 +92,7 @@ func (s *namedSettings) plan(ctx context.Context, p *planner) error {
 		}
 		if existing++; s.declared[name] == nil {
 			undeclared++
-			errs = append(errs, p.planSettings(actual[name], nil))
+			errs = append(errs, p.planSettings(ctx, actual[name], nil))
 		}
 	}
 	p.weigh(s.plural+"' settings", undeclared, existing)

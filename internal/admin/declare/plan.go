@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,14 @@ type Step struct {
 	deletions int                                          // resources or settings that it prunes
 	run       func(ctx context.Context, dryRun bool) error // with dryRun the cluster only validates
 
-	relaxesPolicy bool // it may allow later steps that a topic policy refuses now
+	// plan completes a step whose change package admin plans; see [planned]. It is called in the
+	// order in which the steps run.
+	plan func(ctx context.Context, s *Step)
+
+	relaxesPolicy bool   // it may allow later steps that a topic policy refuses now
+	endangers     bool   // its settings make data less safe, whether or not there are records yet
+	asks          bool   // it needs a confirmation
+	digest        string // of its plan, if it has one
 }
 
 // A scope says who inherits a setting. The narrowest overrides the others.
@@ -75,7 +83,7 @@ func (s *Step) phase() int {
 		return -1
 	case s.deletions > 0:
 		return 2 + int(clusterScope)
-	case len(s.Losses) > 0:
+	case s.endangers, len(s.Losses) > 0:
 		return 1 + int(s.scope)
 	}
 	return 0
@@ -93,15 +101,22 @@ type Plan struct {
 	Steps      []Step   // in the order in which they run; none if the cluster is as declared
 	Undeclared int      // resources and settings that only [Options.Prune] would delete
 	Notes      []string // sentences without a full stop
+	// Basis has only the state that the steps rest on.
+	Basis admin.Preview
+}
+
+// NeedsConfirmation reports whether a step loses something.
+func (p *Plan) NeedsConfirmation() bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.asks })
 }
 
 // A planner collects the steps of the sections.
 type planner struct {
 	Plan
 	*Cluster
-	opts   Options
-	files  *Files
-	broker described // see [Cluster.anyBroker]
+	opts    Options
+	files   *Files
+	changes *admin.Planner
 
 	mass       string // how the pruning of one kind exceeds half of it; "" if none does
 	uncompared int    // secrets that are declared and exist, and may differ
@@ -114,7 +129,8 @@ func NewPlan(ctx context.Context, c *Cluster, files *Files, opts Options) (*Plan
 	if err := c.begin(ctx); err != nil {
 		return nil, err
 	}
-	p := &planner{Cluster: c, opts: opts, files: files, broker: c.anyBroker(ctx)}
+	p := &planner{Cluster: c, opts: opts, files: files, changes: c.admin.Planner(ctx)}
+	p.changes.NewUsers = files.userNames()
 	if err := p.checkFiles(ctx); err != nil {
 		return nil, err
 	}
@@ -138,6 +154,9 @@ func NewPlan(ctx context.Context, c *Cluster, files *Files, opts Options) (*Plan
 	if err := p.validate(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.checkDeletions(); err != nil { // again, since only now the losses are known
+		return nil, err
+	}
 	return &p.Plan, nil
 }
 
@@ -145,7 +164,12 @@ func NewPlan(ctx context.Context, c *Cluster, files *Files, opts Options) (*Plan
 // applied. A caller that may only describe the cluster still gets its plan.
 func (p *planner) validate(ctx context.Context) error {
 	var errs []error
-	for _, s := range p.Steps {
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		if s.asks = len(s.Losses)+len(s.Warnings)+s.deletions > 0; s.plan != nil {
+			s.plan(ctx, s)
+		}
+		p.Basis.RestOn("the cluster has changed", s.Action, s.Resource, s.Details, s.digest, s.asks)
 		err := s.run(ctx, true)
 		if errors.Is(err, kerr.PolicyViolation) && p.Steps[0].relaxesPolicy {
 			p.notef("not validated, since the files relax a policy first: %s", err)
@@ -184,6 +208,38 @@ func (p *planner) add(s Step) {
 
 func (p *planner) notef(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+// planned returns the plan function of a step, which then displays and applies an [admin.Plan].
+func planned[R any](makePlan func(ctx context.Context) (*admin.Plan[R], error)) func(context.Context, *Step) {
+	return func(ctx context.Context, s *Step) {
+		plan, refusal := makePlan(ctx)
+		if errors.As(refusal, new(*admin.InputError)) { // of a file, and not of the command line
+			refusal = errors.New(s.Resource + ": " + refusal.Error())
+		}
+		if s.asks = s.asks || plan == nil || plan.NeedsConfirmation(); plan != nil {
+			s.Losses, s.Warnings, s.digest = plan.Losses, slices.Concat(plan.Warnings, plan.Notes), plan.Digest()
+			refusal = cmp.Or(refusal, plan.Refusal)
+			for i, detail := range s.Details {
+				key, _, _ := strings.Cut(detail, ": ")
+				if values, ok := plan.InEffect[key]; ok && strings.Contains(detail, notSet) {
+					s.Details[i] += ", " + changed("in effect", values[0], values[1])
+				}
+			}
+		}
+		s.run = func(ctx context.Context, dryRun bool) (err error) {
+			if dryRun {
+				return refusal
+			}
+			if plan == nil || plan.Refusal != nil { // an earlier step may have removed the cause
+				if plan, err = makePlan(ctx); err != nil {
+					return err
+				}
+			}
+			_, err = plan.Apply(ctx)
+			return err
+		}
+	}
 }
 
 // unvalidated returns the run function of a step whose request has no dry run.

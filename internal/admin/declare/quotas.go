@@ -2,9 +2,7 @@ package declare
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,9 +67,9 @@ func (s quotas) add(at value, e entity, limits map[string]value) {
 	for _, key := range sortedKeys(limits) {
 		v := limits[key]
 		if text := v.textOr(""); text != "" {
-			limit, err := admin.ParseLimit(text)
-			if err != nil || math.IsNaN(limit) || math.IsInf(limit, 0) {
-				v.fail("%s cannot be %q; write a number, such as 200000 or 1.5M", v.name, text)
+			limit, err := admin.ParseLimit(key, text)
+			if err != nil {
+				v.fail("%s", err)
 			}
 			s[e].limits[key] = limit
 		}
@@ -106,6 +104,15 @@ func (s quotas) plan(ctx context.Context, p *planner) error {
 	actual, err := p.quotas(ctx)
 	if err != nil {
 		return err
+	}
+	declared := s
+	s = quotas{}
+	for _, e := range declared.sorted() {
+		meant := entity{p.changes.QuotaUser(e.user), e.clientID, e.ip}
+		if first, ok := s[meant]; ok {
+			return declared[e].at.errorf("the %s is also declared at %s", meant, first.at.place())
+		}
+		s[meant] = declared[e]
 	}
 	for _, e := range s.sorted() {
 		differing := slices.DeleteFunc(sortedKeys(s[e].limits), func(key string) bool { return s[e].shown(key) == actual[e].shown(key) })
@@ -145,12 +152,9 @@ func (p *planner) planQuota(e entity, actual, declared quota, keys []string) {
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: limit, Remove: !set})
 		s.Details = append(s.Details, changed(key, actual.shown(key), declared.shown(key)))
 	}
-	s.run = func(ctx context.Context, dryRun bool) error {
-		if err := p.admin.AlterQuotas(ctx, admin.Quota{User: e.user, ClientID: e.clientID, Address: e.ip}, ops, dryRun); err != nil {
-			return fmt.Errorf("%s: %w", e, err)
-		}
-		return nil
-	}
+	s.plan = planned(func(ctx context.Context) (*admin.Plan[[]admin.Quota], error) {
+		return p.changes.Quotas(ctx, admin.Quota{User: e.user, ClientID: e.clientID, Address: e.ip}, ops)
+	})
 	p.add(s)
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
@@ -92,29 +91,14 @@ func isUnknownBrokerKey(kind kmsg.ConfigResourceType, key string) bool {
 // A described is the configuration of a resource in the cluster.
 type described struct {
 	admin.Resource
-	entries map[string]config.Entry // with the inherited values
-}
-
-// source returns the source of the values that are set on the resource itself.
-func (d described) source() kmsg.ConfigSource {
-	switch {
-	case d.Kind == kmsg.ConfigResourceTypeTopic:
-		return kmsg.ConfigSourceDynamicTopicConfig
-	case d.Kind == kmsg.ConfigResourceTypeGroupConfig:
-		return kmsg.ConfigSourceGroupConfig
-	case d.Kind == kmsg.ConfigResourceTypeClientMetrics:
-		return kmsg.ConfigSourceClientMetricsConfig
-	case d.Name == "":
-		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
-	}
-	return kmsg.ConfigSourceDynamicBrokerConfig
+	entries admin.Entries
 }
 
 // own returns the value that is set on the resource itself, and whether there is one. The value of
 // a secret is nil.
 func (d described) own(key string) (*string, bool) {
 	e, ok := d.entries[key]
-	return e.Value, ok && e.Source == d.source()
+	return e.Value, ok && e.Source == d.Source()
 }
 
 // ownKeys returns the keys that are set on the resource itself, sorted, without operationalKeys
@@ -126,36 +110,15 @@ func (d described) ownKeys() []string {
 	})
 }
 
-// describeBatch is how many resources one request describes.
-const describeBatch = 500
-
 // describe returns the configuration of resources, by name.
 func (c *Cluster) describe(ctx context.Context, kind kmsg.ConfigResourceType, names []string) (map[string]described, error) {
-	return describeBy(ctx, c.client, kind, names) // which asks each broker about itself
-}
-
-func describeBy(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string]described, error) {
+	entries, err := c.admin.Describe(ctx, kind, names)
+	if err != nil {
+		return nil, err
+	}
 	all := map[string]described{}
-	for batch := range slices.Chunk(names, describeBatch) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.IncludeSynonyms = kind == kmsg.ConfigResourceTypeBroker
-		for _, name := range batch {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
-		}
-		resp, err := req.RequestWith(ctx, client)
-		if err != nil {
-			return nil, admin.Failed("describe the settings", err, "", "")
-		}
-		for _, r := range resp.Resources {
-			d := described{admin.Resource{Kind: kind, Name: r.ResourceName}, map[string]config.Entry{}}
-			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, admin.Failed("describe the settings of "+d.String(), err, "", "")
-			}
-			for _, e := range r.Configs {
-				d.entries[e.Name] = e
-			}
-			all[d.Name] = d
-		}
+	for name := range entries {
+		all[name] = described{admin.Resource{Kind: kind, Name: name}, entries[name]}
 	}
 	return all, nil
 }
@@ -175,24 +138,17 @@ func (d described) export() *yaml.Node {
 
 // planSettings adds the steps for the settings of one resource: one that sets the declared values,
 // and one that prunes the others.
-func (p *planner) planSettings(actual described, declared settings) error {
+func (p *planner) planSettings(ctx context.Context, actual described, declared settings) error {
 	declared = p.translateFor(actual, declared)
 	set, details, err := p.differingSettings(actual, declared)
 	if err != nil {
 		return err
 	}
-	alter := func(set map[string]string, drop []string) func(context.Context, bool) error {
-		return func(ctx context.Context, dryRun bool) error {
-			_, notes, err := p.admin.Alter(ctx, actual.Resource, set, drop, dryRun)
-			if dryRun && len(drop) == 0 { // brokers take any key, so only a note tells of a misspelt one
-				p.Notes = append(p.Notes, notes...)
-			}
-			return err
-		}
+	alter := func(e admin.Edit) func(context.Context, *Step) {
+		return planned(func(ctx context.Context) (*admin.Plan[[]admin.Change], error) { return p.changes.Settings(ctx, e) })
 	}
-	bySetting := losses(actual, p.broker, set, nil)
-	if len(set) > 0 {
-		p.add(Step{Action: Update, Resource: actual.String(), Details: details, Losses: bySetting, scope: scopeOf(actual.Resource), run: alter(set, nil)})
+	if e := (admin.Edit{Resource: actual.Resource, Set: set}); len(set) > 0 {
+		p.add(Step{Action: Update, Resource: actual.String(), Details: details, scope: scopeOf(actual.Resource), endangers: p.changes.Endangers(ctx, e), plan: alter(e)})
 	}
 	drop := slices.DeleteFunc(actual.ownKeys(), func(key string) bool {
 		_, wanted := declared[key]
@@ -209,8 +165,7 @@ func (p *planner) planSettings(actual described, declared settings) error {
 		return nil
 	}
 	// The request repeats the new values, since the cluster validates it before they are set.
-	prune := Step{Action: Update, Resource: actual.String(), deletions: len(drop), run: alter(set, drop)}
-	prune.Losses = slices.DeleteFunc(losses(actual, p.broker, set, drop), func(loss string) bool { return slices.Contains(bySetting, loss) })
+	prune := Step{Action: Update, Resource: actual.String(), deletions: len(drop), plan: alter(admin.Edit{Resource: actual.Resource, Set: set, Drop: drop})}
 	for _, key := range drop {
 		prune.Details = append(prune.Details, changed(key, actual.shown(key), notSet))
 	}
@@ -291,7 +246,7 @@ func (s *clusterSettings) plan(ctx context.Context, p *planner) error {
 	if err != nil {
 		return err
 	}
-	return p.planSettings(actual[""], s.declared)
+	return p.planSettings(ctx, actual[""], s.declared)
 }
 
 func (*clusterSettings) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {

@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
@@ -127,13 +126,18 @@ func (s topics) plan(ctx context.Context, p *planner) error {
 		case !exists:
 			p.add(s[name].creation(p, name))
 		default:
-			errs = append(errs, p.planSettings(actual[name], p.settingsOf(s[name])), s[name].planLayout(p, e))
+			errs = append(errs, p.planSettings(ctx, actual[name], p.settingsOf(s[name])), s[name].planLayout(p, e))
 		}
 	}
 	p.noteMirrored("declared topics that stay as they are while mirror %s copies them: %d", copied)
 	undeclared := s.undeclared(p, existing, copies)
 	p.weigh("topics", len(undeclared), len(undeclared)+len(declared))
-	p.planTopicDeletions(ctx, undeclared)
+	for _, t := range undeclared {
+		p.add(Step{Action: Delete, Resource: "topic " + t.Topic, deletions: 1,
+			plan: planned(func(ctx context.Context) (*admin.Plan[[]admin.Deleted], error) {
+				return p.changes.DeleteTopics(ctx, t.Topic)
+			})})
+	}
 	return errors.Join(errs...)
 }
 
@@ -190,10 +194,9 @@ func (t topic) planLayout(p *planner, e existingTopic) error {
 	case t.partitions > have:
 		p.add(Step{
 			Action: Update, Resource: "topic " + e.Topic, Details: []string{changed("partitions", have, t.partitions)},
-			Warnings: []string{"keys hash to other partitions from then on, and partitions cannot be removed again"},
-			run: func(ctx context.Context, dryRun bool) error {
-				return p.admin.AddPartitions(ctx, admin.PartitionsAdded{Topic: e.Topic, Before: have, After: t.partitions, DryRun: dryRun})
-			},
+			plan: planned(func(ctx context.Context) (*admin.Plan[admin.PartitionsAdded], error) {
+				return p.changes.Partitions(ctx, e.Topic, t.partitions)
+			}),
 		})
 	case t.partitions > 0 && t.partitions < have:
 		return t.at.errorf("topic %s has %d partitions, and cannot shrink to %d; declare %[2]d, or copy it to a new topic", e.Topic, have, t.partitions)
@@ -207,51 +210,29 @@ func (t topic) replication(p *planner, e existingTopic) Step {
 		from = strconv.Itoa(e.replicationFactor)
 	}
 	s := Step{Action: Update, Resource: "topic " + e.Topic, Details: []string{changed("replicationFactor", from, t.replicationFactor)}}
-	if slices.ContainsFunc(e.Partitions.Sorted(), func(d kadm.PartitionDetail) bool { return len(d.Replicas) > t.replicationFactor }) {
-		s.Warnings = []string{"replicas are deleted, so the topic survives fewer failures"}
-	}
-	s.run = func(ctx context.Context, dryRun bool) error {
-		// Replicas may have moved, or fallen out of sync, while the plan awaited its confirmation.
+	moves := func(ctx context.Context) (*admin.Plan[admin.ReassignResult], error) {
 		now, err := p.kadm.ListTopics(ctx, e.Topic)
-		if err == nil {
-			err = now.Error()
+		if err = cmp.Or(err, now.Error()); err != nil {
+			return nil, admin.Failed("describe topic "+e.Topic, err, "", "")
 		}
+		return p.changes.ReplicationFactor(ctx, now.Sorted(), t.replicationFactor, p.opts.Reassign)
+	}
+	s.plan = planned(func(ctx context.Context) (*admin.Plan[admin.ReassignResult], error) {
+		plan, err := moves(ctx)
 		if err != nil {
-			return admin.Failed("describe topic "+e.Topic, err, "", "")
+			return nil, err
 		}
-		moves, err := admin.PlanReplicationFactor(ctx, p.admin, now.Sorted(), t.replicationFactor)
-		if err == nil && !dryRun {
-			_, err = admin.ChangeReplicationFactor(ctx, p.admin, moves, p.opts.Reassign)
+		// The step names only the factor, and replicas may move during earlier steps.
+		plan.Apply = func(ctx context.Context) (admin.ReassignResult, error) {
+			current, err := moves(ctx)
+			if err != nil {
+				return admin.ReassignResult{}, err
+			}
+			return current.Apply(ctx)
 		}
-		return err
-	}
+		return plan, nil
+	})
 	return s
-}
-
-func (p *planner) planTopicDeletions(ctx context.Context, undeclared []kadm.TopicDetail) {
-	if !p.opts.Prune { // spares asking for their offsets
-		p.Undeclared += len(undeclared)
-		return
-	}
-	records, unknown := map[string]int64{}, map[string]bool{}
-	for _, o := range admin.Offsets(ctx, p.kadm, undeclared) {
-		records[o.Topic] += o.End - o.Start
-		unknown[o.Topic] = unknown[o.Topic] || o.Start < 0 || o.End < 0
-	}
-	for _, t := range undeclared {
-		loss := "all its records are deleted"
-		switch n := records[t.Topic]; {
-		case unknown[t.Topic]:
-		case n == 0:
-			loss += " (it has none now)"
-		default:
-			loss += " (it has up to " + humanize.Count(n) + ")" // compaction leaves gaps between the offsets
-		}
-		p.add(Step{Action: Delete, Resource: "topic " + t.Topic, Losses: []string{loss}, deletions: 1, run: unvalidated(func(ctx context.Context) error {
-			failures, err := p.admin.DeleteTopics(ctx, t.Topic)
-			return errors.Join(err, failures[t.Topic])
-		})})
-	}
 }
 
 func (topics) export(ctx context.Context, c *Cluster) (*yaml.Node, error) {

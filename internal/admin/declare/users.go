@@ -9,6 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ottla/internal/admin"
+	"ottla/internal/base/lists"
 	"ottla/internal/base/textfile"
 )
 
@@ -43,6 +45,17 @@ func (s users) add(name string, u user) {
 		u.at.fail("a user needs a name")
 	}
 	s[name] = u
+}
+
+// userNames returns the users that files declare, or name in ACLs.
+func (f *Files) userNames() []string {
+	declared, _ := f.sections[usersKey].(users)
+	named, _ := f.sections[aclsKey].(acls)
+	names := sortedKeys(declared)
+	for l := range named {
+		names = append(names, admin.NameOf(l.Principal))
+	}
+	return lists.Distinct(names)
 }
 
 // password returns the password of a declared user, or "" if it names none and has none.
@@ -90,11 +103,8 @@ func (s users) plan(ctx context.Context, p *planner) error {
 		case declared, p.files.strimzi.isPaused(u.Name):
 		case u.Name != p.opts.User && !own.HasUser(u.Name):
 			undeclared++
-			step := Step{Action: Delete, Resource: "user " + u.Name, deletions: 1, run: unvalidated(func(ctx context.Context) error { return p.admin.DeleteUser(ctx, u) })}
-			if own.IsBlind() {
-				step.Warnings = []string{"not all nodes could be asked whether they authenticate as this user"}
-			}
-			p.add(step)
+			p.add(Step{Action: Delete, Resource: "user " + u.Name, deletions: 1,
+				plan: planned(func(context.Context) (*admin.Plan[[]admin.Deleted], error) { return p.changes.DeleteUsers(u.Name) })})
 		case !p.opts.Prune:
 		case u.Name != p.opts.User:
 			p.notef("the undeclared user %s stays, because %s", u.Name, own.Why(u.Name))
@@ -105,12 +115,12 @@ func (s users) plan(ctx context.Context, p *planner) error {
 	p.weigh("users", undeclared, len(existing))
 	var errs []error
 	for _, name := range sortedKeys(s) {
-		errs = append(errs, p.planUser(ctx, name, s[name], exists[name], own.HasUser(name)))
+		errs = append(errs, p.planUser(ctx, name, s[name], exists[name]))
 	}
 	return errors.Join(errs...)
 }
 
-func (p *planner) planUser(ctx context.Context, name string, u user, exists, ofNodes bool) error {
+func (p *planner) planUser(ctx context.Context, name string, u user, exists bool) error {
 	password, err := p.password(name, u)
 	switch {
 	case err != nil, password == "" && exists:
@@ -118,9 +128,11 @@ func (p *planner) planUser(ctx context.Context, name string, u user, exists, ofN
 	case password == "":
 		return u.at.errorf("user %s does not exist, and needs a password: declare one, or pass --secrets DIR with the file DIR/%[1]s/password", name)
 	}
-	s := Step{Action: Create, Resource: "user " + name, run: unvalidated(func(ctx context.Context) error {
-		_, err := p.admin.SetPassword(ctx, name, password)
-		return err
+	s := Step{Action: Create, Resource: "user " + name, plan: planned(func(context.Context) (*admin.Plan[[]admin.User], error) {
+		if exists {
+			return p.changes.Password(name, password, false)
+		}
+		return p.changes.CreateUser(name, password)
 	})}
 	if exists {
 		switch same, known, err := p.admin.TryPassword(ctx, name, password); {
@@ -131,10 +143,6 @@ func (p *planner) planUser(ctx context.Context, name string, u user, exists, ofN
 			return nil
 		}
 		s.Action, s.Details = Update, []string{changed("password", hidden, hidden)}
-		s.Warnings = []string{"clients with the old password cannot connect again"}
-		if ofNodes {
-			s.Warnings = append(s.Warnings, "this user is the cluster's own: run ottla cluster health before you restart a node")
-		}
 	}
 	p.add(s)
 	return nil

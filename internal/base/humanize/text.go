@@ -14,6 +14,14 @@ func Few(names []string, n int) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], ", "), len(names)-n)
 }
 
+// Series lists all names as a sentence has them: a, b and c.
+func Series(names []string) string {
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}
+
 // JoinIDs formats node ids or partition numbers with a separator: 1,2,3.
 func JoinIDs(ids []int32, separator string) string {
 	texts := make([]string, len(ids))

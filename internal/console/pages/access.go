@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/auth"
@@ -20,107 +18,26 @@ import (
 
 // Access is the page of who may do what.
 type Access struct {
-	Answer     Answer      `json:"answer"`
-	Open       bool        `json:"open" doc:"the nodes have no authorizer, so every client may do everything"`
-	Users      []Grantee   `json:"users" doc:"User:* first, then by name"`
-	Operations []Operation `json:"operations" doc:"that can be allowed"`
+	Answer     Answer                 `json:"answer"`
+	Open       bool                   `json:"open" doc:"the nodes have no authorizer, so every client may do everything"`
+	Users      []Grantee              `json:"users" doc:"User:* first, then by name"`
+	Operations []admin.OperationWords `json:"operations" doc:"that can be allowed"`
 
 	ConfigsDenied bool `json:"configs_denied,omitempty" doc:"quotas and super users are missing because the visitor lacks DESCRIBE_CONFIGS on the cluster"`
 }
 
 // A Grantee is a user, or everybody, with what the cluster knows of them.
 type Grantee struct {
-	Principal  string        `json:"principal" doc:"such as User:alice; User:* is all users"`
-	Name       string        `json:"name"`
-	Super      bool          `json:"super" doc:"may do everything, by super.users"`
-	Mechanisms []string      `json:"mechanisms" doc:"by which the user can authenticate with a password that the cluster has"`
-	Rules      []Rule        `json:"rules"`
-	Quotas     []admin.Quota `json:"quotas"`
-}
-
-// A Rule has ACLs that differ only in their operations.
-type Rule struct {
-	Text string      `json:"text" doc:"what they say, such as: may read topic orders"`
-	ACLs []admin.ACL `json:"acls"`
-}
-
-// An Operation is an operation of ACLs with the words for it, which a resource follows.
-type Operation struct {
-	Name  string `json:"name"`
-	Words string `json:"words"`
-}
-
-var operations = []Operation{
-	{"READ", "read"}, {"WRITE", "write"}, {"CREATE", "create"}, {"DELETE", "delete"}, {"ALTER", "alter"}, {"DESCRIBE", "describe"},
-	{"DESCRIBE_CONFIGS", "describe settings of"}, {"ALTER_CONFIGS", "alter settings of"}, {"ALL", "do everything with"},
-	{"IDEMPOTENT_WRITE", "write idempotently to"}, {"CLUSTER_ACTION", "act as a node of"}, {"TWO_PHASE_COMMIT", "commit in two phases with"},
-	{"CREATE_TOKENS", "create tokens for"}, {"DESCRIBE_TOKENS", "describe tokens of"},
-}
-
-func operationIndex(l admin.ACL) int {
-	return slices.IndexFunc(operations, func(o Operation) bool { return o.Name == l.Operation })
-}
-
-// rulesOf groups ACLs that differ only in their operations.
-func rulesOf(acls []admin.ACL) []Rule {
-	rules := []Rule{}
-	at := map[admin.ACL]int{} // indexes in rules, by the ACL without its operation
-	for _, l := range acls {
-		key := l
-		key.Operation = ""
-		i, known := at[key]
-		if !known {
-			i, at[key], rules = len(rules), len(rules), append(rules, Rule{})
-		}
-		rules[i].ACLs = append(rules[i].ACLs, l)
-	}
-	for i := range rules {
-		r := &rules[i]
-		slices.SortFunc(r.ACLs, func(a, b admin.ACL) int { return cmp.Compare(operationIndex(a), operationIndex(b)) })
-		var words []string
-		all := false
-		for _, l := range r.ACLs {
-			all = all || l.Operation == "ALL"
-			if i := operationIndex(l); i >= 0 {
-				words = append(words, operations[i].Words)
-			} else {
-				words = append(words, l.Operation)
-			}
-		}
-		deny := r.ACLs[0].Permission == kmsg.ACLPermissionTypeDeny.String()
-		switch {
-		case all && deny:
-			r.Text = "may do nothing with "
-		case all:
-			r.Text = "may do everything with "
-		case deny:
-			r.Text = "may not " + strings.Join(words, " or ") + " "
-		default:
-			r.Text = "may " + series(words) + " "
-		}
-		r.Text += where(r.ACLs[0])
-	}
-	return rules
-}
-
-// where is [admin.ACL.Where] with a prefix in words.
-func where(l admin.ACL) string {
-	if l.Pattern == kmsg.ACLResourcePatternTypePrefixed.String() {
-		l.Type, l.Resource, l.Pattern = l.Type+"s", "with the prefix “"+l.Resource+"”", ""
-	}
-	return l.Where()
+	Principal  string          `json:"principal" doc:"such as User:alice; User:* is all users"`
+	Name       string          `json:"name"`
+	Super      bool            `json:"super" doc:"may do everything, by super.users"`
+	Mechanisms []string        `json:"mechanisms" doc:"by which the user can authenticate with a password that the cluster has"`
+	Rules      []admin.ACLRule `json:"rules"`
+	Quotas     []admin.Quota   `json:"quotas"`
 }
 
 // userType is how the principals of users begin.
 const userType = "User:"
-
-// nameOf returns the name of a principal without the type that nearly all have.
-func nameOf(principal string) string {
-	if name := strings.TrimPrefix(principal, userType); name != "*" {
-		return name
-	}
-	return "everybody"
-}
 
 // Access has what each user may do, and how much. It needs Describe on the cluster, and for quotas
 // and super users DescribeConfigs. It leaves out the ACLs of resources that the visitor may not
@@ -134,7 +51,7 @@ func (p *Pages) Access(ctx context.Context) (Access, error) {
 		return Access{}, err
 	}
 	acls := only(facts.acls, p.seesACL)
-	page := Access{Open: facts.open, Operations: operations, Answer: aboutAccess(facts.open, facts.uncovered, len(facts.users), len(facts.acls))}
+	page := Access{Open: facts.open, Operations: admin.OperationsInWords, Answer: aboutAccess(facts.open, facts.uncovered, len(facts.users), len(facts.acls))}
 	if hidden := len(facts.acls) - len(acls); hidden > 0 {
 		page.Answer.Text += fmt.Sprintf(" Not shown: %s on resources that you may not describe.", humanize.Plural(hidden, "ACL"))
 	}
@@ -191,7 +108,7 @@ func grantees(users []admin.User, acls []admin.ACL, quotas []admin.Quota, supers
 	all := map[string]*Grantee{}
 	of := func(principal string) *Grantee {
 		if all[principal] == nil {
-			all[principal] = &Grantee{Principal: principal, Name: nameOf(principal), Mechanisms: []string{}, Quotas: []admin.Quota{}}
+			all[principal] = &Grantee{Principal: principal, Name: admin.NameOf(principal), Mechanisms: []string{}, Quotas: []admin.Quota{}}
 		}
 		return all[principal]
 	}
@@ -216,7 +133,7 @@ func grantees(users []admin.User, acls []admin.ACL, quotas []admin.Quota, supers
 	}
 	out := make([]Grantee, 0, len(all))
 	for _, principal := range slices.Sorted(maps.Keys(all)) {
-		all[principal].Rules = rulesOf(own[principal])
+		all[principal].Rules = admin.ACLRules(own[principal])
 		out = append(out, *all[principal])
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/deadletters"
 	"ottla/internal/auth"
 	"ottla/internal/base/quote"
@@ -18,46 +19,55 @@ import (
 // A replay has to end within its HTTP request. These bound its jobs and its time.
 const (
 	maxReplayJobs = 10_000
-	replayTimeout = 15 * time.Second
+	replayTimeout = 20 * time.Second
 )
 
 // runningReplays is how many replays hold records at a time. The others wait their turn.
 const runningReplays = 4
 
 // ReplayDeadLetters gives a share group its failed jobs again.
-func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, _ struct{}, dryRun bool) (Change, error) {
-	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
-	defer cancel()
-	c := newChange(dryRun, quote.Command("ottla group replay", "", group))
-	select {
-	case p.replayTurns <- struct{}{}:
-		defer func() { <-p.replayTurns }()
-	case <-ctx.Done():
-		return c, fmt.Errorf("this node is busy with other replays; in a terminal, run: %s", c.Command)
-	}
-	plan, err := p.planReplay(ctx, group)
-	switch {
-	case errors.As(err, new(*deadletters.RefusedError)):
-		return c, wrong("%s", err)
-	case err != nil && ctx.Err() != nil:
-		return c, fmt.Errorf("the dead letters were not read within %v; in a terminal, run: %s", replayTimeout, c.Command)
-	case err != nil:
-		return c, err
-	}
-	c.Notes = append(c.Notes, plan.Notes()...)
-	result := plan.Preview
-	if !dryRun {
-		if result, err = plan.Run(ctx); err != nil {
-			return c, fmt.Errorf("replayed %s, and another replay continues there: %w", result, err)
+func (p *Pages) ReplayDeadLetters(ctx context.Context, group string, previewed Previewed) (*admin.Plan[deadletters.Replay], error) {
+	deadline, command := time.Now().Add(replayTimeout), quote.Command("ottla group replay", "", group)
+	inTurn := func(ctx context.Context, do func(context.Context) error) error {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		select {
+		case p.replayTurns <- struct{}{}:
+			defer func() { <-p.replayTurns }()
+		case <-ctx.Done():
+			return fmt.Errorf("this node is busy with other replays; in a terminal, run: %s", command)
+		}
+		switch err := do(ctx); {
+		case errors.As(err, new(*deadletters.RefusedError)):
+			return wrong("%s", err)
+		case err != nil && ctx.Err() != nil:
+			return fmt.Errorf("%w; a replay may take %v here, so in a terminal, run: %s", err, replayTimeout, command)
+		default:
+			return err
 		}
 	}
-	c.Result = result
-	c.say("", fmt.Sprintf("Replays %s.", result), fmt.Sprintf("Replayed %s.", result))
-	return c, nil
+	var letters *deadletters.Plan
+	if err := inTurn(ctx, func(ctx context.Context) (err error) {
+		letters, err = p.planReplay(ctx, group, previewed.Offsets)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	plan := letters.Change()
+	plan.Apply = func(ctx context.Context) (done deadletters.Replay, err error) {
+		err = inTurn(ctx, func(ctx context.Context) error {
+			if done, err = letters.Run(ctx); err != nil && done.Jobs > 0 {
+				return fmt.Errorf("replayed %s, and another replay continues there: %w", done, err)
+			}
+			return err
+		})
+		return done, err
+	}
+	return plan, nil
 }
 
 // planReplay returns a plan that has letters. It requires the rights that the command needs.
-func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan, error) {
+func (p *Pages) planReplay(ctx context.Context, group string, offsets admin.PlannedOffsets) (*deadletters.Plan, error) {
 	if err := p.authorize(auth.Describe, auth.Group, group); err != nil {
 		return nil, err
 	}
@@ -77,7 +87,7 @@ func (p *Pages) planReplay(ctx context.Context, group string) (*deadletters.Plan
 		return nil, wrong("group %s has no dead letters", group)
 	}
 	plan, err := deadletters.NewPlan(ctx, deadletters.Options{
-		Client: p.client, Timeout: patience, Group: group, From: from, Limit: maxReplayJobs,
+		Client: p.client, Timeout: patience, Group: group, From: from, Limit: maxReplayJobs, Offsets: offsets,
 		MaxLetterBytes: maxRecordBytes(), AuthorizeWrite: p.authorizeWrite,
 	})
 	switch {

@@ -8,7 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/schemas"
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 )
 
@@ -22,7 +24,7 @@ type SchemaChoice struct {
 
 // encodeRecord encodes the key and the value of a record by the schemas that r chooses, and notes
 // that in c. It returns the flags by which `ottla produce` does the same.
-func (p *Pages) encodeRecord(ctx context.Context, c *Change, record *kgo.Record, r NewRecord) (flags string, err error) {
+func (p *Pages) encodeRecord(ctx context.Context, c *admin.Preview, record *kgo.Record, r NewRecord) (flags string, err error) {
 	for _, part := range []struct {
 		name    string
 		choice  *SchemaChoice
@@ -41,7 +43,7 @@ func (p *Pages) encodeRecord(ctx context.Context, c *Change, record *kgo.Record,
 		if *part.content, err = p.encode(ctx, v, *part.choice, *part.content); err != nil {
 			return "", fmt.Errorf("the %s cannot be encoded by version %d of %s: %w", part.name, v.Number, v.Subject, err)
 		}
-		c.note("The %s is encoded by version %d of %s, schema %d.", part.name, v.Number, v.Subject, v.ID)
+		c.Notef("the %s is encoded by version %d of %s, schema %d", part.name, v.Number, v.Subject, v.ID)
 		flags += part.choice.flags(part.name, v)
 	}
 	if flags != "" && !p.builtIn {
@@ -56,7 +58,7 @@ func (p *Pages) chosenVersion(ctx context.Context, choice SchemaChoice) (schemas
 		return schemas.Version{}, wrong("a schema needs a subject, and a version of 1 or more unless it is the latest")
 	}
 	if choice.Form != "" && !slices.Contains(schemas.Forms(), string(choice.Form)) {
-		return schemas.Version{}, wrong("there is no form %q; the forms are %s", choice.Form, series(schemas.Forms()))
+		return schemas.Version{}, wrong("there is no form %q; the forms are %s", choice.Form, humanize.Series(schemas.Forms()))
 	}
 	if !p.seesVersion(ctx, schemas.Use{Subject: choice.Subject, Version: choice.Version}) {
 		return schemas.Version{}, subjectDenied(choice.Subject)

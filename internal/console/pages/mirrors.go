@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/auth"
 	"ottla/internal/base/humanize"
@@ -176,31 +177,25 @@ func aboutMirror(m *mirrors.Mirror) Answer {
 }
 
 // PauseMirror pauses a mirror, or resumes it. It needs Alter on the cluster.
-func (p *Pages) PauseMirror(ctx context.Context, name string, wanted Pausing, dryRun bool) (Change, error) {
+func (p *Pages) PauseMirror(ctx context.Context, name string, wanted Pausing) (*admin.Plan[any], error) {
 	if err := p.authorizeCluster(auth.Alter); err != nil {
-		return Change{}, err
+		return nil, err
 	}
 	m, err := p.mirror(ctx, name)
 	if err != nil {
-		return Change{}, err
+		return nil, err
 	}
 	if m.State.IsStopped() {
-		return Change{}, wrong("mirror %s is %s, and copies nothing any more", name, m.State)
+		return nil, wrong("mirror %s is %s, and copies nothing any more", name, m.State)
 	}
 	client := mirrors.New(p.client, patience)
 	if !wanted.Paused {
-		c := newChange(dryRun, quote.Command("ottla mirror resume", "", name))
-		c.say("", fmt.Sprintf("Resumes mirror %s where it has paused.", name), fmt.Sprintf("Mirror %s is resumed.", name))
-		if !dryRun {
-			err = client.Resume(ctx, name, nil)
-		}
-		return c, err
+		return harmless(admin.Preview{
+			Command: quote.Command("ottla mirror resume", "", name), Effects: []string{"resumes mirror " + name + " where it has paused"}, Done: "mirror " + name + " is resumed",
+		}, func(ctx context.Context) error { return client.Resume(ctx, name, nil) }), nil
 	}
-	c := newChange(dryRun, quote.Command("ottla mirror pause", "", name))
-	c.say("", fmt.Sprintf("Pauses mirror %s until it is resumed. Its topics stay read-only.", name), fmt.Sprintf("Mirror %s is paused.", name))
-	c.note("Its lag grows meanwhile. Resume it before the source's retention deletes what is not copied.")
-	if !dryRun {
-		err = client.Pause(ctx, name)
-	}
-	return c, err
+	return harmless(admin.Preview{
+		Command: quote.Command("ottla mirror pause", "", name), Effects: []string{"pauses mirror " + name + " until it is resumed", "its topics stay read-only"}, Done: "mirror " + name + " is paused",
+		Notes: []string{"its lag grows meanwhile", "resume it before the source's retention deletes what is not copied"},
+	}, func(ctx context.Context) error { return client.Pause(ctx, name) }), nil
 }

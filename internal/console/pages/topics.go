@@ -157,6 +157,13 @@ func (s *Source) topic(ctx context.Context, name string) (TopicDetail, error) {
 			return page, err
 		}
 		page = TopicDetail{TopicDetail: described[0], Answer: aboutTopic(described[0]), Bytes: rows[0].Bytes, RemoteBytes: rows[0].RemoteBytes, Settings: withDefaults(settings)}
+		if len(page.Configs) > 0 {
+			for key, value := range s.ask().TopicDefaults(ctx, name, s.shown(found.Partitions[0].ISR)) {
+				if i := slices.IndexFunc(page.Settings, func(s Setting) bool { return s.Key == key }); i >= 0 {
+					page.Settings[i].Default = &value
+				}
+			}
+		}
 		return page, nil
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/base/humanize"
-	"ottla/internal/base/quote"
 	"ottla/internal/observe/health"
 )
 
@@ -94,27 +93,16 @@ func aboutTransactions(txns []Transaction, missing bool, now time.Time) Answer {
 }
 
 // AbortTransaction aborts the open transaction of a transactional id, and fences its producer.
-func (p *Pages) AbortTransaction(ctx context.Context, id string, typed Typed, dryRun bool) (Change, error) {
+func (p *Pages) AbortTransaction(ctx context.Context, id string, _ Typed) (*admin.Plan[[]admin.Txn], error) {
 	if err := p.authorize(auth.Write, auth.TransactionalID, id); err != nil {
-		return Change{}, err
+		return nil, err
 	}
-	c := newChange(dryRun, quote.Command("ottla txn abort", "", quote.Glob(id)))
 	txns, err := admin.DescribeTxns(ctx, p.ask(), []string{id})
 	switch {
 	case len(txns) == 0:
-		return c, cmp.Or[error](err, &NotFoundError{"transactional id", id})
+		return nil, cmp.Or[error](err, &NotFoundError{"transactional id", id})
 	case !txns[0].IsOpen():
-		return c, wrong("%s has no open transaction; its state is %s", id, txns[0].State)
-	case !dryRun && typed.Name != id:
-		return c, wrong("nothing was aborted: the name that was typed is %q, not %s", typed.Name, id)
+		return nil, wrong("%s has no open transaction: its last one has ended, in the state %s", id, txns[0].State)
 	}
-	if !dryRun {
-		if _, err := admin.AbortTxns(ctx, p.ask(), []string{id}); err != nil {
-			return c, err
-		}
-	}
-	c.Result = []admin.Txn{p.visibleTxn(txns[0])}
-	c.say(health.Warning, fmt.Sprintf("Aborts the transaction that %s has open. Consumers with read_committed never see its records.", id), "Aborted the transaction of "+id+".")
-	c.note("Its producer is fenced, and must be restarted.")
-	return c, nil
+	return p.planner(ctx).AbortTxns(p.visibleTxn(txns[0])), nil
 }

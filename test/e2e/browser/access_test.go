@@ -43,7 +43,7 @@ func TestBrowserAccess(t *testing.T) {
 		waitFor("From then on alice may read topic orders."))
 	inspect(t, ctx, "access-allow")
 	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Add it"), enter, waitForIn("main table", "may read topic orders"),
-		tabTo("Set a quota"), enter, waitForIn("#change", "Limit"), chromedp.KeyEvent("alice"), tabTo("Limit"), chromedp.KeyEvent("10M"), enter, waitFor("at most 10M bytes a second"), tabTo("Set it"), enter, waitForIn("main table", "writes 9.5 MiB/s"))
+		tabTo("Set a quota"), enter, waitForIn("#change", "Limit"), chromedp.KeyEvent("alice"), tabTo("Limit"), chromedp.KeyEvent("10M"), enter, waitFor("to 10 MB/s at each broker"), tabTo("Set it"), enter, waitForIn("main table", "writes 9.5 MiB/s"))
 	look(t, ctx, url+"/access", "may read and describe topic orders", "access")
 
 	// Who may read the topic orders?
@@ -53,8 +53,10 @@ func TestBrowserAccess(t *testing.T) {
 	}
 	picture(t, ctx, "access-orders")
 	do(t, ctx, tabTo("Delete ACL: alice may read topic orders"), enter, waitFor("Deletes the ACLs by which alice may read topic orders."), tabTo("Delete it"), enter, waitFor("4 users"),
-		tabTo("Filter resources"), chromedp.KeyEvent(strings.Repeat(kb.Backspace, len("orders"))), tabTo("Delete alice"), enter, waitFor("no longer authenticate"),
-		tabTo("To delete it, type alice"), chromedp.KeyEvent("alice"), enter, waitFor("Deleted alice."))
+		tabTo("Filter resources"), chromedp.KeyEvent(strings.Repeat(kb.Backspace, len("orders"))),
+		tabTo("Change the password of alice"), enter, waitFor("Gives user alice a new password."), tabTo("Change it"), enter, waitFor("The password is"), tabTo("Close"), enter,
+		tabTo("Delete alice"), enter, waitFor("no longer authenticate"),
+		tabTo("To delete it, type alice"), chromedp.KeyEvent("alice"), enter, waitFor("Deleted user alice."))
 }
 
 // TestBrowserAccessOpen looks at the page of a cluster that asks nobody who they are.

@@ -72,9 +72,9 @@ func inspect(t *testing.T, ctx context.Context, name string) {
 // lookAtForms opens each form with its preview, and inspects it.
 func lookAtForms(t *testing.T, ctx context.Context, url string) {
 	for form, page := range map[string]struct{ path, typed, shows string }{
-		"createTopic": {"/topics", "new", "Creates new"}, "addPartitions": {"/topics/shop.orders", "", "Gives shop.orders"}, "deleteTopic": {"/topics/shop.orders", "", "Permanently deletes"},
+		"createTopic": {"/topics", "new", "Creates new"}, "addPartitions": {"/topics/shop.orders", "", "Gives topic shop.orders"}, "deleteTopic": {"/topics/shop.orders", "", "All its records are deleted"},
 		"alter": {"/settings", "log.retention.ms\t1d", "Sets log.retention.ms of all brokers"}, "produce": {"/topics/shop.orders/records", "", "Writes a record"},
-		"seek": {"/groups/billing", "", "The offsets do not change"}, "deleteGroup": {"/groups/billing", "", "Permanently deletes"}, "pause": {"/brokers", "", "Pauses automatic balancing"},
+		"seek": {"/groups/billing", "", "The group skips nothing"}, "deleteGroup": {"/groups/billing", "", "Deletes 1 group"}, "pause": {"/brokers", "", "Pauses automatic balancing"},
 	} {
 		do(t, ctx, chromedp.Navigate(url+page.path), loaded, chromedp.Click(chromedp.CSS(fmt.Sprintf("[data-change=%s]", form))), waitFor("Close"), chromedp.KeyEvent(page.typed))
 		do(t, ctx, chromedp.Evaluate[chromedp.Void](`document.querySelector('#change [data-part=fields]')?.requestSubmit()`), waitForIn("#change", page.shows))
@@ -95,11 +95,11 @@ func changeByKeyboard(t *testing.T, ctx context.Context, url string) {
 		waitFor("Sets retention.ms of topic by.keyboard to 1 hour"), tabTo("Alter it"), enter, waitFor("Set retention.ms"), waitForIn("table.settings", "retention.ms"))
 	find("billing")
 	do(t, ctx, waitForIn("h1", "billing"), tabTo("Reset offsets"), enter, waitForIn("#change", "an offset"), tabTo("To"), chromedp.KeyEvent(kb.ArrowDown), tabTo("Preview"), enter,
-		waitFor("The group skips 1,000 records."), tabTo("Reset them"), enter, waitFor("Reset the offsets of group billing"), waitFor("The group has no lag."))
+		waitFor("The group skips up to 1,000 records."), tabTo("Reset them"), enter, waitFor("Reset "), waitFor("of group billing."), waitFor("The group has no lag."))
 	find("by.keyboard")
-	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Permanently deletes by.keyboard with 0 records in 3 partitions."),
-		tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboar"), enter, waitFor("nothing was deleted"))
-	do(t, ctx, chromedp.KeyEvent(kb.Escape), tabTo("Delete"), enter, waitFor("Permanently deletes"), tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboard"), enter, waitFor("Deleted by.keyboard."), waitForIn("h1", "Topics"), waitForIn("main table", "web.clicks"))
+	do(t, ctx, waitForIn("h1", "by.keyboard"), tabTo("Delete"), enter, waitFor("Deletes 1 topic with 3 partitions: by.keyboard."),
+		tabTo("To delete it, type by.keyboard"), chromedp.KeyEvent("by.keyboar"), enter, waitFor("nothing was changed"))
+	do(t, ctx, chromedp.KeyEvent("d"), enter, waitFor("Deleted topic by.keyboard."), waitForIn("h1", "Topics"), waitForIn("main table", "web.clicks"))
 	if left, err := chromedp.Run(ctx, chromedp.Evaluate[bool](`Boolean(document.querySelector('main a[href="/topics/by.keyboard"]'))`)); err != nil || left {
 		t.Errorf("the topic is still listed: %v", err)
 	}

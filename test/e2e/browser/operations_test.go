@@ -54,13 +54,13 @@ func TestBrowserReassign(t *testing.T) {
 	}
 	reassign("1", "2", "The replication factor falls from 2 to 1")
 	inspect(t, ctx, "form-reassign")
-	do(t, ctx, tabTo("Move them"), enter, waitFor("Started to move partition 1 of orders to broker 2."), waitForIn(`table.list tr[data-key="1"]`, "Broker 2"))
+	do(t, ctx, tabTo("Move them"), enter, waitFor("Started to move orders:1 to broker 2."), waitForIn(`table.list tr[data-key="1"]`, "Broker 2"))
 
 	check(t, brokers[2].Close())
-	reassign("0", "3, 2", "Broker 3 is out of service.")
+	reassign("0", "3, 2", "Broker 3 is out of service")
 	do(t, ctx, tabTo("Move them"), enter, waitFor("Reassignments in progress"), waitFor("Not in sync: broker 3"))
 	inspect(t, ctx, "reassigning")
-	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Cancel the reassignment of partition 0"), enter, waitFor("The replicas stay where they were."), tabTo("Cancel it"), enter,
-		waitFor("Cancelled the reassignment of partition 0 of orders."), waitFor("Every replica is in sync."))
+	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Cancel the reassignment of partition 0"), enter, waitFor("the replicas stay on brokers 1, 2."), tabTo("Cancel it"), enter,
+		waitFor("Cancelled the reassignment of orders:0."), waitFor("Every replica is in sync."))
 	expect(ctx, t, `[...document.querySelectorAll('table.map td[title^="partition 0"]')].map(e => e.textContent).join()`, "Lleader,in sync")
 }

@@ -1,12 +1,13 @@
-package declare
+package admin
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
 	"ottla/internal/config"
 )
 
@@ -19,33 +20,43 @@ func pairs(text string) map[string]string {
 	return all
 }
 
-func describedAs(r admin.Resource, entries []config.Entry) described {
-	d := described{r, map[string]config.Entry{}}
-	for _, e := range entries {
-		d.entries[e.Name] = e
+func entriesOf(list []config.Entry) Entries {
+	all := Entries{}
+	for _, e := range list {
+		all[e.Name] = e
 	}
-	return d
+	return all
 }
 
-func TestLosses(t *testing.T) {
+// texts returns the hazards of an edit that have a limit, where they need one.
+func texts(v view, set, drop string) []string {
+	all, e := exposures{}, Edit{v.Resource, pairs(set), strings.Fields(drop)}
+	for _, h := range v.hazards(e) {
+		all.of(h, v.limit(h, e))
+	}
+	return slices.Collect(maps.Keys(all))
+}
+
+func TestHazards(t *testing.T) {
 	broker, err := config.Parse(config.Sources{Properties: pairs("log.retention.hours=24")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := describedAs(admin.Resource{Kind: kmsg.ConfigResourceTypeBroker, Name: "1"}, broker.DescribeBroker(config.Describe{Synonyms: true}))
+	defaults, cluster := map[string]int{config.MinISRKey: 2}, Resource{Kind: kmsg.ConfigResourceTypeBroker}
+	node := entriesOf(broker.DescribeBroker(config.Describe{Synonyms: true, Defaults: defaults}))
 	for _, c := range []struct{ has, set, drop, want string }{
-		{"", "retention.ms=3600000", "", "new retention time"},
+		{"", "retention.ms=3600000", "", "older than 1 hour"},
 		{"", "retention.ms=90000000", "", ""},
 		{"", "retention.ms=-1", "", ""},
-		{"retention.ms=-1", "retention.ms=90000000", "", "new retention time"},
-		{"retention.ms=90000000", "", "retention.ms", "new retention time"},
+		{"retention.ms=-1", "retention.ms=90000000", "", "older than 25 hours"},
+		{"retention.ms=90000000", "", "retention.ms", "older than 1 day"},
 		{"retention.ms=3600000", "", "retention.ms", ""},
-		{"", "retention.bytes=1000000", "", "new retention size"},
+		{"", "retention.bytes=1000000", "", "beyond 1000000 B"},
 		{"cleanup.policy=compact", "retention.ms=1", "", ""},
-		{"cleanup.policy=compact", "", "cleanup.policy", "retention begins"},
-		{"", "cleanup.policy=delete,compact", "", "compaction begins"},
+		{"cleanup.policy=compact", "", "cleanup.policy", "older than 1 day"},
+		{"", "cleanup.policy=delete,compact", "", "compaction deletes"},
 		{"", "cleanup.policy=", "", ""},
-		{"cleanup.policy=", "cleanup.policy=delete", "", "retention begins"},
+		{"cleanup.policy=", "cleanup.policy=delete", "", "older than 1 day"},
 		{"remote.storage.enable=true", "remote.storage.enable=false", "", "tiered storage"},
 		{"remote.storage.enable=true", "", "remote.storage.enable", "tiered storage"},
 		{"", "remote.storage.enable=false", "", ""},
@@ -54,8 +65,8 @@ func TestLosses(t *testing.T) {
 		{"min.insync.replicas=3", "min.insync.replicas=2", "", ""},
 		{"min.insync.replicas=2", "", "min.insync.replicas", ""},
 	} {
-		topic := describedAs(admin.Resource{Kind: kmsg.ConfigResourceTypeTopic, Name: "t"}, broker.DescribeTopic(pairs(c.has), config.Describe{}))
-		got := losses(topic, node, pairs(c.set), strings.Fields(c.drop))
+		topic := entriesOf(broker.DescribeTopic(pairs(c.has), config.Describe{Synonyms: true, Defaults: defaults}))
+		got := texts(view{Resource{kmsg.ConfigResourceTypeTopic, "t"}, topic, "1", node, nil}, c.set, c.drop)
 		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%+v: %q", c, got)
 		}
@@ -65,11 +76,11 @@ func TestLosses(t *testing.T) {
 		"log.retention.ms=1000": 1, "log.retention.ms=90000000": 0, "ottla.acks.durable=false": 1, "ottla.acks.durable=true": 0,
 		"min.insync.replicas=1": 1, "min.insync.replicas=2": 0,
 	} {
-		if got := losses(described{Resource: wholeCluster}, node, pairs(set), nil); len(got) != want {
+		if got := texts(view{cluster, nil, "1", node, nil}, set, ""); len(got) != want {
 			t.Errorf("%s for the cluster: %q", set, got)
 		}
 	}
-	if got := losses(described{Resource: wholeCluster}, described{}, pairs("log.retention.ms=90000000"), nil); len(got) != 1 {
+	if got := texts(view{Resource: cluster}, "log.retention.ms=90000000", ""); len(got) != 1 {
 		t.Errorf("a limit that replaces an unknown one: %q", got)
 	}
 }

@@ -1,0 +1,452 @@
+package cli_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla"
+	"ottla/internal/cli"
+	"ottla/internal/console/pages"
+	"ottla/test/testnode"
+)
+
+// A kindOfChange is one change, as each front end is asked for it.
+type kindOfChange struct {
+	name        string
+	setUp       []string // command lines; see [site.do]
+	command     string
+	route, body string // of the console
+	file        string // for apply; empty if files cannot declare the change
+	asks        bool
+	says        string // matches the plan in each front end
+	probe, want string // a command whose output then matches, and did not before
+	meanwhile   string // a command that makes the plan out of date
+}
+
+const (
+	withRecords = "topic create t -p 1 && produce t"
+	compacted   = "topic create t -p 1 -c cleanup.policy=compact && produce t"
+	withGroup   = withRecords + " && group seek g t --to-offset 1 --yes"
+	withLetters = "topic create t dlq.w -p 1 && config set group w errors.deadletterqueue.topic.name=dlq.w && group seek w t --queue --to-earliest && " +
+		"produce dlq.w -H __dlq.errors.group=w -H __dlq.errors.topic=t"
+	readsT = `{"permission":"ALLOW","principal":"User:bob","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}`
+)
+
+var kindsOfChange = []kindOfChange{
+	{name: "retention falls", setUp: []string{withRecords}, command: "config set topic t retention.ms=7", route: "topics/t/configs", body: `{"configs":{"retention.ms":"7"}}`,
+		file: "topics: {t: {config: {retention.ms: 7}}}", asks: true, says: "(?s)7 days.*older than 7 milliseconds are deleted: up to 3 records of topic t",
+		probe: "config get topic t", want: "retention.ms +7 ", meanwhile: "config set topic t retention.ms=9d"},
+	{name: "retention falls, and no record is that old", setUp: []string{withRecords}, command: "topic alter t -c retention.ms=36h", route: "topics/t/configs", body: `{"configs":{"retention.ms":"36h"}}`,
+		file: "topics: {t: {config: {retention.ms: 36h}}}", says: "36 hours are deleted: no existing record", probe: "config get topic t", want: "129600000"},
+	{name: "retention rises to the default", setUp: []string{withRecords, "config set topic t retention.ms=3d"}, command: "config unset topic t retention.ms", route: "topics/t/configs",
+		body: `{"configs":{"retention.ms":null}}`, says: "to 7 days; it is 3 days", probe: "config get topic t retention.ms", want: "604800000"},
+	{name: "size falls", setUp: []string{withRecords}, command: "config set broker 1 log.retention.bytes=1", route: "configs", body: `{"broker":1,"configs":{"log.retention.bytes":"1"}}`,
+		file: "brokers: {1: {log.retention.bytes: 1}}", asks: true, says: "(?s)unlimited.*beyond 1 B are deleted: up to 3 records", probe: "config get broker 1", want: "log.retention.bytes"},
+	{name: "the cluster's retention falls", setUp: []string{withRecords, "topic create own -c retention.ms=1d"}, command: "config set cluster log.retention.ms=1m", route: "configs",
+		body: `{"configs":{"log.retention.ms":"1m"}}`, file: "cluster: {log.retention.ms: 1m}", asks: true, says: "(?s)7 days.*up to 3 records.*no effect on 1 topic with its own retention.ms",
+		probe: "config get cluster", want: "log.retention.ms +60000"},
+	{name: "a broker overrides the cluster", setUp: []string{withRecords, "config set broker 1 log.retention.ms=10d"}, command: "config set cluster log.retention.ms=1m", route: "configs",
+		body: `{"configs":{"log.retention.ms":"1m"}}`, file: "cluster: {log.retention.ms: 1m}", says: "roker 1 keeps its own log.retention.ms, 10 days", probe: "config get cluster", want: "log.retention.ms"},
+	{name: "compaction begins", setUp: []string{withRecords}, command: "config set topic t cleanup.policy=compact", route: "topics/t/configs", body: `{"configs":{"cleanup.policy":"compact"}}`,
+		file: "topics: {t: {config: {cleanup.policy: compact}}}", asks: true, says: "all but the latest record.*up to 3 records", probe: "config get topic t", want: "compact"},
+	{name: "retention begins", setUp: []string{"topic create t -p 1 -c cleanup.policy=compact", "produce old"}, command: "config set topic t cleanup.policy=compact,delete", route: "topics/t/configs",
+		body: `{"configs":{"cleanup.policy":"compact,delete"}}`, file: `topics: {t: {config: {cleanup.policy: "compact,delete"}}}`, asks: true,
+		says: "older than 7 days are deleted: up to 1 record of", probe: "config get topic t", want: "compact,delete"},
+	{name: "more partitions", setUp: []string{withRecords}, command: "topic add-partitions t --to 2", route: "topics/t/partitions", body: `{"partitions":2}`,
+		file: "topics: {t: {partitions: 2}}", says: "hash to other partitions", probe: "partition list t -o name", want: "t-1"},
+	{name: "more partitions, compacted", setUp: []string{compacted}, command: "topic add-partitions t --to 3", route: "topics/t/partitions", body: `{"partitions":3}`,
+		file: "topics: {t: {partitions: 3, config: {cleanup.policy: compact}}}", asks: true, says: "tombstones then miss.*up to 3 records",
+		probe: "partition list t -o name", want: "t-2", meanwhile: "topic add-partitions t --to 2 --yes"},
+	{name: "a topic goes", setUp: []string{withRecords, "topic create stays"}, command: "topic delete t", route: "topics/t/delete", body: `{"name":"t"}`, file: "topics: {stays: {}}",
+		asks: true, says: "up to 3 records", probe: "topic list -o name", want: `\Astays\n\z`, meanwhile: "topic delete t --yes && topic create t -p 1"},
+	{name: "a move", setUp: []string{withRecords}, command: "partition move t:0 --to 1", route: "topics/t/reassignments", body: `{"partitions":[0],"brokers":[1]}`, says: "has no effect"},
+	{name: "a reset", setUp: []string{withGroup}, command: "group seek g --all-topics --to-latest", route: "groups/g/seek", body: `{"to":"latest"}`, asks: true, says: "skips up to 2 records",
+		probe: "group describe g -o jsonl", want: `"committed":3`, meanwhile: "group seek g t --to-earliest --yes"},
+	{name: "a reset past the end", setUp: []string{withGroup}, command: "group seek g t:0 --to-offset 99", route: "groups/g/seek", body: `{"to":"offset","offset":99,"topic":"t","partition":0}`,
+		asks: true, says: "goes to the end", probe: "group describe g -o jsonl", want: `"committed":3`},
+	{name: "a group goes", setUp: []string{withGroup}, command: "group delete g", route: "groups/g/delete", body: `{"name":"g"}`, asks: true, says: "1 committed offset",
+		probe: "group list -o json", want: `^\[\]`, meanwhile: "group seek g t --to-earliest --yes"},
+	{name: "a replay", setUp: []string{withLetters}, command: "group replay w", route: "groups/w/replay", body: `{}`, asks: true, says: "3 dead letters",
+		probe: "consume t -e", want: "c\n", meanwhile: "group replay w -n 1 --yes"},
+	{name: "an abort", setUp: []string{withRecords, "begin"}, command: "txn abort x", route: "transactions/x/abort", body: `{"name":"x"}`, asks: true, says: "is fenced",
+		probe: "txn list --state Ongoing -o json", want: `^\[\]`, meanwhile: "begin"},
+	{name: "a denial for a super user", command: "acl create --deny-principal root --operation read --topic t", route: "acls",
+		body: `{"acls":[` + strings.NewReplacer("ALLOW", "DENY", "bob", "root").Replace(readsT) + `]}`, file: "acls: [{principal: root, permission: deny, operations: [read], resourceType: topic, resource: t}]",
+		says: "no effect on root, who is a super user", probe: "acl list", want: "User:root"},
+	{name: "one of three ACLs goes", setUp: []string{"acl create --allow-principal bob --allow-host *,10.0.0.1 --deny-principal bob --operation read --topic t"},
+		command: "acl delete --principal bob --host * --permission allow", route: "acls/delete", body: `{"acls":[` + readsT + `]}`,
+		file: "acls: [{principal: bob, operations: [read], resourceType: topic, resource: t, host: 10.0.0.1}, {principal: bob, permission: deny, operations: [read], resourceType: topic, resource: t}]",
+		asks: true, says: "lose that access", probe: "acl list -o name", want: `\Aallow .* from 10.0.0.1\ndeny .*\n\z`},
+	{name: "a quota for a principal", setUp: []string{"user create shoq"}, command: "quota set --user User:shop producer_byte_rate=10MB", route: "quotas", body: `{"user":"User:shop","key":"producer_byte_rate","value":"10MB"}`,
+		file: `quotas: [{user: "User:shop", producer_byte_rate: 10MB}]`, says: `may limit nobody; did you mean shoq\?`, probe: "quota list", want: "^shop .* 10 MB/s"},
+	{name: "a quota goes", setUp: []string{"quota set --user * request_percentage=10", "quota set --user shop request_percentage=50"}, command: "quota unset --user shop request_percentage", route: "quotas",
+		body: `{"user":"shop","key":"request_percentage"}`, says: `which is 50 %; then it is 10 %, by the quota of user \*`, probe: "quota list -o name", want: `\A\*\n\z`},
+	{name: "a user inherits", setUp: []string{"acl create --allow-principal bob --operation read --topic t"}, command: "user create bob", route: "users", body: `{"name":"bob","password":"x"}`,
+		file: `users: {console: {}, bob: {password: "${env:PASSWORD}"}}`, says: "inherits 1 ACL", probe: "user list", want: "bob"},
+	{name: "a new password", setUp: []string{"user create bob"}, command: "user password bob", route: "users/bob/password", body: `{"password":"x"}`, says: "old password cannot connect"},
+	{name: "a user goes", setUp: []string{"user create bob"}, command: "user delete bob", route: "users/bob/delete", body: `{"name":"bob"}`, file: "users: {console: {}}",
+		asks: true, says: "no longer authenticate", probe: "user list -o name", want: `\Aconsole\n\z`},
+	// The commands of these have no plan: see withoutPlan.
+	{name: "a topic comes", route: "topics", body: `{"name":"t","partitions":2,"configs":{"retention.ms":"1d"}}`, says: "for 1 day", probe: "topic list", want: "^t +2 "},
+	{name: "a record", setUp: []string{withRecords}, route: "topics/t/records", body: `{"key":"it's","value":"$x"}`, says: "of 6 bytes", probe: "consume t -e -o jsonl", want: `"key":"it's","value":"\$x"`},
+	{name: "a pause", route: "balance", body: `{"paused":true}`, says: "Pauses", probe: "config get cluster", want: "balance.enable +false"},
+}
+
+// A site is a cluster in which one front end makes a change.
+type site struct {
+	*testing.T
+	broker *ottla.Broker
+	writer *kgo.Client // of the open transaction
+}
+
+func newSite(t *testing.T, setUp ...string) *site {
+	s := &site{T: t, broker: startBroker(t, ottla.Config{Properties: map[string]string{
+		"ottla.console.listener": "127.0.0.1:0", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users": "User:ANONYMOUS;User:console;User:root", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1",
+		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
+	}})}
+	if code, said := s.run(strings.NewReader("secret\n"), false, "user", "create", "console", "--password-stdin"); code != 0 {
+		t.Fatal(said)
+	}
+	s.do(setUp...)
+	return s
+}
+
+func (s *site) run(in io.Reader, terminal bool, args ...string) (code int, said string) {
+	var out bytes.Buffer
+	code = cli.Run(s.Context(), cli.IO{Args: args, Env: []string{"OTTLA_BOOTSTRAP_SERVER=" + s.broker.Addr(), "PASSWORD=x"}, In: in, Out: &out, Err: &out, Terminal: terminal})
+	return code, out.String()
+}
+
+// do runs command lines, which && may join, and waits until the broker knows their changes. produce
+// writes three records, "produce old" one of the year 2020, and "begin" starts a transaction.
+func (s *site) do(lines ...string) {
+	s.Helper()
+	for line := range strings.SplitSeq(strings.Join(lines, " && "), " && ") {
+		in, args := "a\nb\nc\n", strings.Fields(line)
+		switch {
+		case line == "":
+			continue
+		case line == "begin":
+			s.begin()
+			continue
+		case line == "produce old":
+			in, args = `{"key":"k","value":"v","timestamp":"2020-01-01T00:00:00Z"}`, strings.Fields("produce t -i jsonl")
+		case args[0] == "produce":
+			args = append(args, "-k", "k")
+		}
+		if code, said := s.run(strings.NewReader(in), false, args...); code != 0 {
+			s.Fatalf("%s: %s", line, said)
+		}
+		s.sync()
+	}
+	s.sync()
+}
+
+// sync waits for all changes so far: a broker learns of them in order.
+func (s *site) sync() {
+	mark := fmt.Sprint(time.Now().UnixNano())
+	s.run(nil, false, "config", "set", "client-metrics", "sync", "metrics="+mark)
+	s.await("config get client-metrics sync", mark)
+}
+
+func (s *site) begin() {
+	var err error
+	if s.writer == nil {
+		if s.writer, err = kgo.NewClient(kgo.SeedBrokers(s.broker.Addr()), kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute)); err == nil {
+			s.Cleanup(s.writer.Close)
+		}
+	} else {
+		err = s.writer.EndTransaction(s.Context(), kgo.TryCommit)
+	}
+	if err == nil {
+		err = s.writer.BeginTransaction()
+	}
+	if err == nil {
+		err = s.writer.ProduceSync(s.Context(), &kgo.Record{Topic: "t"}).FirstErr()
+	}
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func matches(pattern, text string) bool {
+	return regexp.MustCompile("(?m)" + pattern).MatchString(text)
+}
+
+func (s *site) shows(probe, want string) bool {
+	_, said := s.run(nil, false, strings.Fields(probe)...)
+	return matches(want, said)
+}
+
+func (s *site) await(probe, want string) {
+	s.Helper()
+	testnode.Await(s.T, probe+": "+want, func() bool { return s.shows(probe, want) })
+}
+
+func (s *site) expectUnchanged(k kindOfChange, after string) {
+	s.Helper()
+	if s.sync(); k.probe != "" && s.shows(k.probe, k.want) {
+		s.Fatalf("the change was made after %s", after)
+	}
+}
+
+// post sends a change as the console's page does.
+func (s *site) post(route, body string) (status int, c pages.Change, text string) {
+	s.Helper()
+	req, err := http.NewRequestWithContext(s.Context(), http.MethodPost, s.broker.ConsoleURL()+"/api/v1/"+route, strings.NewReader(body))
+	if err != nil {
+		s.Fatal(err)
+	}
+	req.SetBasicAuth("console", "secret")
+	req.Header.Set("Origin", s.broker.ConsoleURL())
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer resp.Body.Close()
+	raw, err := io.ReadAll(resp.Body)
+	if err != nil || json.Unmarshal(raw, &c) != nil {
+		s.Fatalf("%s: %v: %s", route, err, raw)
+	}
+	return resp.StatusCode, c, string(raw)
+}
+
+func (s *site) preview(k kindOfChange) pages.Change {
+	s.Helper()
+	status, plan, text := s.post(k.route+"?dry_run", k.body)
+	if status != http.StatusOK {
+		s.Fatalf("status %d: %s", status, text)
+	}
+	return plan
+}
+
+// answers is the input of a person at a terminal. Each Read is the answer to one question.
+type answers []func() string
+
+func (a *answers) Read(p []byte) (int, error) {
+	if len(*a) == 0 {
+		return 0, io.EOF
+	}
+	next := (*a)[0]
+	*a = (*a)[1:]
+	return copy(p, next()), nil
+}
+
+// byCommand makes a change by a command line: its dry run, its refusal without a terminal, a
+// confirmation that comes too late, and one in time.
+func (s *site) byCommand(k kindOfChange, dryRunCode int, args ...string) {
+	code, said := s.run(nil, false, append(args, "--dry-run")...)
+	if code != dryRunCode || !matches(k.says, said) || dryRunCode == 0 && !matches("^dry run: nothing changed$", said) {
+		s.Errorf("the dry run has exit code %d, and should match %q:\n%s", code, k.says, said)
+	}
+	s.expectUnchanged(k, "the dry run")
+	if code, said := s.run(nil, false, args...); code != map[bool]int{true: cli.ExitUsage}[k.asks] {
+		s.Fatalf("without a terminal, the exit code is %d:\n%s", code, said)
+	}
+	if !k.asks {
+		return
+	}
+	s.expectUnchanged(k, "a refusal")
+	in := answers{func() string { s.do(k.meanwhile); return "y\n" }}
+	if k.meanwhile != "" {
+		in = append(in, func() string { s.expectUnchanged(k, "a late confirmation"); return "y\n" })
+	}
+	if code, said := s.run(&in, true, args...); code != 0 || len(in) > 0 || strings.Contains(said, "out of date") != (k.meanwhile != "") {
+		s.Errorf("at a terminal, the exit code is %d:\n%s", code, said)
+	}
+}
+
+func (s *site) byConsole(k kindOfChange) {
+	plan := s.preview(k)
+	if said := strings.Join(slices.Concat([]string{plan.Answer.Text}, plan.Losses, plan.Notes), "\n"); !matches(k.says, said) || (plan.Answer.Severity != "") != k.asks {
+		s.Errorf("the preview has the severity %q, and should match %q:\n%s", plan.Answer.Severity, k.says, said)
+	}
+	s.expectUnchanged(k, "the preview")
+	if k.meanwhile != "" {
+		s.do(k.meanwhile)
+		if status, _, text := s.post(k.route+"?plan="+plan.Plan, k.body); status != http.StatusPreconditionFailed {
+			s.Errorf("a late confirmation has the status %d: %s", status, text)
+		}
+		s.expectUnchanged(k, "a late confirmation")
+		plan = s.preview(k)
+	}
+	if status, _, text := s.post(k.route+"?plan="+plan.Plan, k.body); status != http.StatusOK {
+		s.Errorf("status %d: %s", status, text)
+	}
+}
+
+// byPrintedCommand has a shell read the command that the console shows, and runs it.
+func (s *site) byPrintedCommand(k kindOfChange) {
+	line := s.preview(k).Command
+	calls, err := exec.Command("bash", "-c", `ottla() { printf '%s\0' "$@"; cat; printf '\1'; }; `+line).Output()
+	if err != nil || len(calls) == 0 {
+		s.Fatalf("%q: %v", line, err)
+	}
+	for call := range strings.SplitSeq(strings.TrimSuffix(string(calls), "\x01"), "\x01") {
+		words := strings.Split(call, "\x00")
+		args, in := words[:len(words)-1], words[len(words)-1]
+		if code, said := s.run(strings.NewReader(in+map[bool]string{true: "y\n"}[k.asks]), k.asks, args...); code != 0 {
+			s.Errorf("%s: exit code %d: %s", line, code, said)
+		}
+	}
+}
+
+// TestChangesArePlannedOnce takes each kind of change through the command line, the console, the
+// command that the console prints, and apply. All show the same plan, ask in the same cases, refuse
+// a plan that is out of date, and have the same effect.
+func TestChangesArePlannedOnce(t *testing.T) {
+	t.Parallel()
+	for _, k := range kindsOfChange {
+		ways := map[string]func(*site){"console": func(s *site) { s.byConsole(k) }, "printed": func(s *site) { s.byPrintedCommand(k) }}
+		if k.command != "" {
+			ways["command"] = func(s *site) { s.byCommand(k, cli.ExitDone, strings.Fields(k.command)...) }
+		}
+		if k.file != "" {
+			ways["apply"] = func(s *site) {
+				file := filepath.Join(s.TempDir(), "cluster.yaml")
+				if err := os.WriteFile(file, []byte(k.file+"\nversion: 1\n"), 0o600); err != nil {
+					s.Fatal(err)
+				}
+				args := []string{"apply", "-f", file}
+				if strings.HasSuffix(k.name, "goes") {
+					args = append(args, "--prune")
+				}
+				s.byCommand(k, cli.ExitCondition, args...)
+			}
+		}
+		for way, change := range ways {
+			t.Run(k.name+"/"+way, func(t *testing.T) {
+				t.Parallel()
+				s := newSite(t, k.setUp...)
+				if change(s); k.probe != "" {
+					s.await(k.probe, k.want)
+				}
+			})
+		}
+	}
+}
+
+// TestPlansRefuse: a change that cannot work is refused by its plan.
+func TestPlansRefuse(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "topic create t -p 1", "policy set replicas=3..")
+	for line, want := range map[string]string{
+		"acl create --allow-principal bob --operation read --topic pay.*":                             "write the name pay. with the pattern type prefixed",
+		"acl create --deny-principal bob --operation read --group * --resource-pattern-type prefixed": "write the name \\* with the pattern type literal",
+		"quota set --user Group:shop producer_byte_rate=1MB":                                          "groups have none",
+		"quota set --user shop producer_byte_rate=10%":                                                "write bytes a second",
+		"user create User:bob":      "write bob",
+		"user create *":             "stands for all users",
+		"partition move t --to 1,1": "name each broker once",
+	} {
+		if code, said := s.run(nil, false, append(strings.Fields(line), "--dry-run")...); code == 0 || !matches(want, said) {
+			t.Errorf("%s: exit code %d: %s", line, code, said)
+		}
+	}
+}
+
+// TestResetEndsWhereItWasPreviewed: records that come before the confirmation are not skipped.
+func TestResetEndsWhereItWasPreviewed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, withGroup)
+	plan := s.preview(kindOfChange{route: "groups/g/seek", body: `{"to":"latest"}`})
+	s.do("produce t")
+	offsets, err := json.Marshal(plan.Offsets)
+	if status, _, text := s.post("groups/g/seek?plan="+plan.Plan, fmt.Sprintf(`{"to":"latest","offsets":%s}`, offsets)); err != nil || status != http.StatusOK {
+		t.Fatalf("status %d, %v: %s", status, err, text)
+	}
+	s.await("group describe g -o jsonl", `"committed":3`)
+}
+
+// TestLossByTwoSteps: neither change of the file deletes a record alone.
+func TestLossByTwoSteps(t *testing.T) {
+	t.Parallel()
+	const file = "cluster: {log.retention.ms: 1m}\ntopics: {t: {config: {cleanup.policy: delete}}}\nversion: 1\n"
+	if code, said := newSite(t, compacted).run(strings.NewReader(file), false, "apply", "-f", "-"); code != cli.ExitUsage || !matches("DATA LOSS: .*1 minute.*up to 3 records", said) {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+}
+
+func TestReplaysAtOnce(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, withLetters)
+	var replays sync.WaitGroup
+	for range 4 {
+		replays.Go(func() {
+			if code, said := s.run(nil, false, "group", "replay", "w", "--yes"); code != 0 {
+				t.Errorf("exit code %d: %s", code, said)
+			}
+		})
+	}
+	replays.Wait()
+	if _, jobs := s.run(nil, false, "consume", "t", "-e", "-q"); jobs != "a\nb\nc\n" {
+		t.Errorf("the jobs are %q", jobs)
+	}
+}
+
+// withoutPlan has the commands and routes that no row of kindsOfChange has, by their reasons.
+var withoutPlan = map[string]string{
+	"it changes nothing in a cluster": `acl check, acl list, audit, backup, balance history, balance plan, balance status, bench compare, bench cost, broker describe,
+		broker list, broker ready, cluster check, cluster features, cluster health, cluster status, cluster usage, config check, config get, config show,
+		debug bundle, export, generate alerts, generate dashboards, generate helm, generate systemd, group describe, group list, log dump, log quarantine list, log verify,
+		mirror describe, mirror list, mirror verify, partition list, policy list, profile list, quorum status, quota list, schema check, schema diff, schema get, schema list,
+		table describe, table list, tier check, tier list, topic describe, topic list, txn describe, txn list, user list, version, POST /api/v1/topics/{name}/read`,
+	"it runs processes, or writes files, on this machine": `beside, cluster start, cluster stop, demo, profile create, profile use, secure init, serve`,
+	"it ends only the caller's session":                   `POST signOutPath`,
+	"it is an ordinary client":                            `bench consume, bench e2e, bench produce, consume, produce`,
+	"it only adds or pauses": `balance pause, mirror create, mirror pause, mirrors/{name}/pause, quorum add, schema import, schema register, schema resume,
+		table create, table pause, topic copy, topic create`,
+	"it sets a rule for later changes, and can be undone":                             `policy set, policy unset, schema config, schema mode`,
+	"a broker validates it; what follows from the source is known only to the mirror": `mirror update`,
+	"only the command line has it, with a preview and a question of its own": `balance run, broker drain, broker remove, cluster restart, cluster upgrade, group delete-offsets,
+		log accept-loss, log adopt, log discard, log forget-store, log free, log quarantine discard, log repair, log reset-start, log restore-meta, mirror delete,
+		mirror failover, mirror promote, mirror resume, mirror reverse, partition elect, profile delete, quorum forget-vote, quorum recover, quorum remove, restore,
+		schema delete, table delete, table rebuild, table resume, table update, tier restore, tier undelete, topic trim, txn hanging`,
+	"its plan needs several nodes: see TestSetReplicationFactor": `topic set-replication-factor`,
+}
+
+// TestEveryChangeHasAPlan fails for a new command, or a new route that is no GET, until it has a
+// row in kindsOfChange or a reason in withoutPlan.
+func TestEveryChangeHasAPlan(t *testing.T) {
+	names := cli.Commands()
+	files, _ := filepath.Glob("../console/*.go") // the pattern is valid
+	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(`"([^"]+)": +change\(a,|\("((?:POST|PUT|PATCH|DELETE) [^,]*),`).FindAllStringSubmatch(string(source), -1) {
+			names = append(names, m[1]+strings.NewReplacer(`"`, "", "+", "").Replace(m[2]))
+		}
+	}
+	reasons := map[string]bool{"apply": true, "POST /api/v1/path": true} // the second stands for all routes of changes
+	for _, list := range withoutPlan {
+		for name := range strings.SplitSeq(list, ",") {
+			if name = strings.TrimSpace(name); !slices.Contains(names, name) {
+				t.Errorf("withoutPlan has %q, which does not exist", name)
+			}
+			reasons[name] = true
+		}
+	}
+	for _, name := range names {
+		route := "^" + strings.ReplaceAll(name, "{name}", "[^/]+") + "$"
+		if !reasons[name] && !slices.ContainsFunc(kindsOfChange, func(k kindOfChange) bool { return strings.HasPrefix(k.command, name+" ") || matches(route, k.route) }) {
+			t.Errorf("%q has neither a plan in kindsOfChange nor a reason in withoutPlan", name)
+		}
+	}
+}
