@@ -83,6 +83,9 @@ type produceFlags struct {
 	keep, tombstone, create   bool
 	acks, codec               string
 	acksFlag                  *pflag.Flag // tells whether --acks was given
+	keyField                  string
+	asJSON                    bool
+	jsonColumns               []string
 	csv                       recordfile.CSVOptions
 	schemas                   produceSchemas
 }
@@ -92,6 +95,7 @@ func (a *app) produce() *cobra.Command {
 	return a.leaf(leaf{
 		use: "produce TOPIC", short: "Produce records from stdin: lines, a custom format, JSON Lines or CSV.",
 		example: "seq 5 | ottla produce hello\necho 'k1 v1' | ottla produce hello -f '%k %v\\n'\n" +
+			"ottla produce clicks --key-field user.id <clicks.jsonl\nottla produce orders -i csv --as-json --key-field id --json-columns amount <orders.csv\n" +
 			"ottla produce orders -i jsonl <orders.jsonl\nottla produce orders -i csv --key-column id --value-column status <orders.csv\n" +
 			`echo '{"id":1}' | ottla produce orders --value-schema topic`,
 		args: cobra.ArbitraryArgs, complete: a.completeTopics, result: Produced{},
@@ -102,11 +106,14 @@ func (a *app) produce() *cobra.Command {
 			f.StringVar(&p.csv.KeyColumn, "key-column", "", "with -i csv: `name` of the key column (default key)")
 			f.StringVar(&p.csv.ValueColumn, "value-column", "", "with -i csv: `name` of the value column (default value); other columns are then ignored")
 			f.BoolVar(&p.csv.NoHeader, "no-header", false, "with -i csv: the first row is a record, and the columns are key and value")
+			f.BoolVar(&p.asJSON, "as-json", false, "with -i csv: the value is the whole row, as a JSON object of strings")
+			f.StringSliceVar(&p.jsonColumns, "json-columns", nil, "with --as-json: `names` of the columns that have JSON, such as numbers, instead of text")
 			f.StringVarP(&p.key, "key", "k", "", "key of every record")
+			f.StringVar(&p.keyField, "key-field", "", "take the key from the field `name` of each value, a JSON object; user.id is nested")
 			f.StringArrayVarP(&p.headers, "header", "H", nil, "header `name=value` of every record; may be repeated")
 			f.Int32VarP(&p.partition, "partition", "p", -1, "produce to this partition only")
 			f.BoolVar(&p.keep, "keep-partitions", false, "with -i jsonl or csv: produce each record to the partition given in the input")
-			f.BoolVar(&p.tombstone, "tombstone", false, "produce an empty or missing value as null (a tombstone)")
+			f.BoolVar(&p.tombstone, "tombstone", false, "produce an empty or missing value as null (a tombstone); with -k, also for an empty input")
 			f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, with the broker's defaults; with --keep-partitions, with enough partitions")
 			f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 			p.acksFlag = f.Lookup("acks")
@@ -115,7 +122,7 @@ func (a *app) produce() *cobra.Command {
 		},
 		run: func(ctx context.Context, args []string) error {
 			if len(args) > 1 {
-				return usagef("produce: records come from stdin, as in: echo %s | %s", quote.Words(strings.Join(args[1:], " ")), quote.Command("ottla produce", "", args[0]))
+				return recordsAsArguments(args[0], args[1:])
 			}
 			if len(args) > 0 {
 				p.topic = args[0]

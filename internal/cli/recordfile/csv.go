@@ -25,6 +25,8 @@ type CSVOptions struct {
 // csvColumns are the columns that a header may name. The offset is ignored.
 var csvColumns = []string{"key", "value", "topic", "partition", "timestamp", "offset"}
 
+const chooseColumns = "; write each row as a JSON object with --as-json, or choose columns with --key-column and --value-column"
+
 // NewCSV returns a reader of one record for each row. An empty key is no key.
 func NewCSV(in io.Reader, columns CSVOptions, o Options) Reader {
 	columns.KeyColumn, columns.ValueColumn = strings.ToLower(columns.KeyColumn), strings.ToLower(columns.ValueColumn)
@@ -52,7 +54,7 @@ func (c *csvReader) ReadRecord() (*kgo.Record, error) {
 	}
 	if first && c.table.HeaderLine == 0 && !c.columns.NoHeader {
 		if mayHaveHeader(c.table.Sample) {
-			return nil, c.table.Errorf("the row may be a header or a record; name the columns with --key-column and --value-column, or add --no-header")
+			return nil, c.table.Errorf("the row may be a header or a record%s, or add --no-header", chooseColumns)
 		}
 		c.o.note("the table has no header key,value, so its first row is a record")
 	}
@@ -91,20 +93,26 @@ func (c *csvReader) open() (err error) {
 	case c.columns.ValueColumn == "":
 		want.Default = csvColumns[:2]
 	}
-	if c.table, err = textfile.NewCSV(c.o.Name, c.in, want); err != nil {
+	want.Remedy = chooseColumns
+	if c.table, err = c.o.openTable(c.in, want); err != nil {
 		return err
 	}
 	layout := c.table.Layout
 	for _, name := range layout.Names {
 		if name != "" && name != c.keyColumn() && c.columns.ValueColumn == "" && !slices.Contains(csvColumns, name) {
 			return &textfile.Error{Name: c.o.Name, Line: layout.HeaderLine, Cause: fmt.Sprintf(
-				"the column %.40q is not one of %s; choose columns with --key-column and --value-column, or add --no-header", name, strings.Join(csvColumns, ", "))}
+				"the column %.40q is not one of %s%s, or add --no-header", name, strings.Join(csvColumns, ", "), chooseColumns)}
 		}
 	}
-	if layout.HasTitle {
-		c.o.note("the header is on line %d; the text above it is skipped", layout.HeaderLine)
-	}
 	return nil
+}
+
+func (o Options) openTable(in io.Reader, want textfile.Columns) (*textfile.CSV, error) {
+	table, err := textfile.NewCSV(o.Name, in, want)
+	if err == nil && table.HasTitle {
+		o.note("the header is on line %d; the text above it is skipped", table.HeaderLine)
+	}
+	return table, err
 }
 
 // keyHeading matches the usual headings of a column of keys.

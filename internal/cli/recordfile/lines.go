@@ -25,7 +25,7 @@ func NewLines(in io.Reader, format string, o Options) (Reader, error) {
 		return NewRaw(in, format, o)
 	}
 	parser, err := newLineParser(format)
-	return &textLines{lines: textfile.NewLines(o.Name, in), parser: parser, skipsEmpty: o.EncodesValue && !o.Tombstone}, err
+	return &textLines{lines: textfile.NewLines(o.Name, in), parser: parser, skipsEmpty: o.EncodesValue && !o.Tombstone || o.KeyField != ""}, err
 }
 
 // NewRaw returns a reader that changes no byte. Without a format, each LF ends a value.
@@ -72,7 +72,7 @@ func (f *formatted) Errorf(format string, args ...any) error {
 type textLines struct {
 	lines      *textfile.Lines
 	parser     lineParser
-	skipsEmpty bool // the lines are JSON to be encoded, so an empty one is no record
+	skipsEmpty bool // the lines are JSON, so a blank one is no record
 }
 
 func (t *textLines) ReadRecord() (*kgo.Record, error) {
@@ -84,7 +84,7 @@ func (t *textLines) ReadRecord() (*kgo.Record, error) {
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, t.lines.Errorf("a NUL byte is not text; -i raw writes bytes unchanged")
 		}
-		if len(line) == 0 && t.skipsEmpty {
+		if t.skipsEmpty && len(bytes.TrimLeft(line, textfile.Blanks)) == 0 {
 			continue
 		}
 		if r, ok := t.parser.parse(line); ok {

@@ -27,6 +27,9 @@ type Options struct {
 	Tombstone     bool   // an empty or missing value is meant as a tombstone
 	NeedPartition bool   // every record must name its partition
 
+	// KeyField names the field of each value, a JSON object, that is the key: see [KeyFromField].
+	KeyField string
+
 	// EncodesKey and EncodesValue say that the caller encodes that part by a schema, so it wants
 	// the text that a consumer has decoded.
 	EncodesKey, EncodesValue bool

@@ -188,6 +188,59 @@ func TestCSV(t *testing.T) {
 	}
 }
 
+func TestCSVObjects(t *testing.T) {
+	for _, test := range []struct {
+		in, key, json, want string
+		encodesKey          bool
+	}{
+		{in: "", want: "EOF"},
+		{in: "\ufeffId,Zip,Note\r\n1,01234,\"<a> \"\"b\"\"\r\nc\"\r\n2,,\\\r\n", want: `null=<{"Id":"1","Zip":"01234","Note":"<a> \"b\"\nc"}> | null=<{"Id":"2","Zip":"","Note":"\\"}> | EOF`},
+		{in: "Export, March;;\n\n;name;price;\n;ann;1,5;\n;name;price\n;bob;2,5", want: `null=<{"name":"ann","price":"1,5"}> | null=<{"name":"bob","price":"2,5"}> | EOF`},
+		{in: "name\nann\n", want: `null=<{"name":"ann"}> | EOF`},
+		{in: "Title\nID\t2030\n7\tx\n", key: "id", want: `<7>=<{"ID":"7","2030":"x"}> | EOF`},
+		{in: "id,n\n7,1.50\n8,\n9,\"[1, true]\"\n", key: "id", json: "N", want: `<7>=<{"id":"7","n":1.50}> | <8>=<{"id":"8","n":null}> | <9>=<{"id":"9","n":[1,true]}> | EOF`},
+		{in: "id,n\n7,1\n", key: "id", encodesKey: true, want: `<"7">=<{"id":"7","n":"1"}> | EOF`},
+
+		{in: "4711,paid\n", want: `in: line 1: the line may be a header or a row, since "4711" is no word; add a header`},
+		{in: "a,b;c\nd,e;f\n", want: "in: line 1: the delimiter may be a comma or a semicolon"},
+		{in: "a,A\n1,2\n", want: `in: line 1: the header has two columns named "a"`},
+		{in: "a,b\n1,2\n3\n", want: `null=<{"a":"1","b":"2"}> | in: line 3: the row has 1 cell`},
+		{in: "a,b\n1,2\n", key: "id", want: "in: line 1: the table needs a header that names id"},
+		{in: "id,b\n1,2\n,3\n", key: "id", want: `<1>=<{"id":"1","b":"2"}> | in: line 3: the column "id" is empty`},
+		{in: "id;n\n1;1,5\n", json: "n", want: `in: line 2: "1,5" in the column "n" is not JSON`},
+	} {
+		check(t, test.in, NewCSVObjects(strings.NewReader(test.in), strings.Fields(test.json), Options{Name: "in", KeyField: test.key, EncodesKey: test.encodesKey}), test.want)
+	}
+}
+
+func TestKeyFromField(t *testing.T) {
+	for _, test := range []struct {
+		field, in, want string
+		encodesKey      bool
+	}{
+		{field: "id", in: "{\"id\": 12345678901234567890}\r\n \n{\"id\":1.50}", want: `<12345678901234567890>=<{"id": 12345678901234567890}> | <1.50>=<{"id":1.50}> | EOF`},
+		{field: "id", in: `{"a":{"id":1},"\u0069d":"\u00fc\""}`, want: `<ü">=`},
+		{field: "id", in: `{"id":""}`, want: "<>="},
+		{field: "id", in: `{"id":{"a": [true]}}`, want: `<{"a":[true]}>=`},
+		{field: "id", in: `{"id":"a"}`, encodesKey: true, want: `<"a">=`},
+		{field: "user.id", in: `{"user":{"id":"a"}}`, want: "<a>="},
+		{field: "user.id", in: `{"user":{"id":"a"},"user.id":"b"}`, want: "<b>="},
+
+		{field: "id", in: "{\"id\":1}\n\n{\"ID\":2}", want: `<1>=<{"id":1}> | in: line 3: the value has no field "id"`},
+		{field: "user.id", in: `{"user":7}`, want: `in: line 1: the value has no field "user.id"`},
+		{field: "id", in: `{"id":null}`, want: `in: line 1: the field "id" is null`},
+		{field: "id", in: `{"id":1,"id":2}`, want: `in: line 1: the value has the field "id" twice`},
+		{field: "id", in: `{"id":"\ud800"}`, want: `in: line 1: the field "id": a \u escape is half`},
+		{field: "id", in: `[{"id":1}]`, want: "in: line 1: the value is not a JSON object"},
+		{field: "id", in: `{"id":1}{"id":2}`, want: "in: line 1: the value is not a JSON object"},
+		{field: "id", in: "{\n\"id\":1}", want: "in: line 1: the value is not a JSON object"},
+	} {
+		o := Options{Name: "in", KeyField: test.field, EncodesKey: test.encodesKey}
+		lines, _ := NewLines(strings.NewReader(test.in), "", o) // only a format can be invalid
+		check(t, test.in, KeyFromField(lines, o), test.want)
+	}
+}
+
 // FuzzReaders checks that every reader ends with EOF or with an error that has a line, and that
 // the sizes of the reads do not change the result.
 func FuzzReaders(f *testing.F) {
@@ -199,9 +252,10 @@ func FuzzReaders(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		for name, open := range map[string]func(io.Reader) Reader{
-			"jsonl":  func(in io.Reader) Reader { return NewJSON(in, Options{}) },
-			"csv":    func(in io.Reader) Reader { return NewCSV(in, CSVOptions{}, Options{}) },
-			"format": func(in io.Reader) Reader { r, _ := NewLines(in, `%k %v\n`, Options{}); return r },
+			"jsonl":   func(in io.Reader) Reader { return NewJSON(in, Options{}) },
+			"csv":     func(in io.Reader) Reader { return NewCSV(in, CSVOptions{}, Options{}) },
+			"objects": func(in io.Reader) Reader { return NewCSVObjects(in, nil, Options{}) },
+			"format":  func(in io.Reader) Reader { r, _ := NewLines(in, `%k %v\n`, Options{}); return r },
 		} {
 			last := &lastError{Reader: open(strings.NewReader(text))}
 			whole := describe(last)
