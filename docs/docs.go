@@ -36,7 +36,7 @@ var Guides = []Section{
 		"howto/upgrade", "howto/kubernetes-upgrade", "howto/resize", "howto/decommission",
 		"howto/kubernetes-scaling", "howto/kubernetes-autoscaling", "howto/kubernetes-volumes",
 		"howto/controllers", "howto/one-to-three", "howto/reassign", "howto/replication-factor",
-		"howto/declare", "howto/prune", "howto/switch-clusters", "howto/batch-jobs",
+		"howto/declare", "howto/prune", "howto/switch-clusters", "howto/batch-jobs", "howto/erase",
 	}},
 	{"Operate: back up and recover", []string{
 		"howto/disaster", "howto/disks", "howto/full-disk", "howto/corruption",

@@ -91,6 +91,7 @@ var handlers = map[int16]handler{
 	protocol.DescribeNodeKey:                 answer((*Broker).describeNode),
 	protocol.DescribeReplicasKey:             answer((*Broker).describeReplicas),
 	protocol.UndeleteRecordsKey:              answer((*Broker).undeleteRecords),
+	protocol.CompactRecordsKey:               answer((*Broker).compactRecords),
 	protocol.FetchSchemasKey:                 answer((*Broker).fetchSchemas),
 	protocol.AlterSchemasKey:                 answer((*Broker).alterSchemas),
 	protocol.CallSchemaRegistryKey:           answer((*Broker).callSchemaRegistry),

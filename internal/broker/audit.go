@@ -37,6 +37,7 @@ var auditors = map[int16]auditor{
 	int16(kmsg.AlterShareGroupOffsets):  auditorOf((*Broker).auditShareSeek),
 	int16(kmsg.DeleteShareGroupOffsets): auditorOf((*Broker).auditShareOffsetDelete),
 	protocol.UndeleteRecordsKey:         auditorOf((*Broker).auditUndelete),
+	protocol.CompactRecordsKey:          auditorOf((*Broker).auditCompaction),
 	protocol.AlterTableKey:              auditorOf((*Broker).auditTable),
 }
 
@@ -148,6 +149,20 @@ func (b *Broker) auditUndelete(_ context.Context, req *protocol.UndeleteRecordsR
 		}
 		if e.Unconfirmed {
 			return []audit.Entry{e}
+		}
+		return appendChanged(nil, e)
+	}
+}
+
+// auditCompaction records the requests that give a replica new work, and not those that only ask
+// how far it is.
+func (b *Broker) auditCompaction(_ context.Context, req *protocol.CompactRecordsRequest) outcome {
+	e := audit.New("compact", audit.Topic, req.Topic)
+	return func(resp kmsg.Response) []audit.Entry {
+		for _, p := range resp.(*protocol.CompactRecordsResponse).Partitions {
+			if p.Changed {
+				e.Add(partitionName(e.Topic, p.Partition), nil, audit.Value(p.Offset))
+			}
 		}
 		return appendChanged(nil, e)
 	}

@@ -91,6 +91,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.ReportAuditKey:        new(protocol.ReportAuditRequest),
 			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
 			protocol.WriteHoldsKey:         new(protocol.WriteHoldsRequest),
+			protocol.CompactRecordsKey:     new(protocol.CompactRecordsRequest),
 			protocol.EndSessionKey:         new(protocol.EndSessionRequest),
 		}[api.Key]
 	}

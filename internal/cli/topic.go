@@ -21,8 +21,8 @@ import (
 )
 
 func (a *app) topics() *cobra.Command {
-	return plural(group("topic", "Topics: list, create, describe, add-partitions, set-replication-factor, copy, trim, delete.",
-		a.topicList(), a.topicCreate(), a.topicDescribe(), a.topicAlter(), a.topicAddPartitions(), a.topicSetReplicationFactor(), a.topicCopy(), a.topicTrim(), a.topicDelete()))
+	return plural(group("topic", "Topics: list, create, describe, add-partitions, set-replication-factor, copy, compact, trim, delete.",
+		a.topicList(), a.topicCreate(), a.topicDescribe(), a.topicAlter(), a.topicAddPartitions(), a.topicSetReplicationFactor(), a.topicCopy(), a.topicCompact(), a.topicTrim(), a.topicDelete()))
 }
 
 var topicListing = listing[admin.Topic]{

@@ -207,6 +207,7 @@ var apis = []API{
 	{Key: EndSessionKey, Name: "EndSession", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
 	{Key: DescribeRulesKey, Name: "DescribeRules", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic, Private: true},
 	{Key: WriteHoldsKey, Name: "WriteHolds", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
+	{Key: CompactRecordsKey, Name: "CompactRecords", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: alter, Resource: topic, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

@@ -48,6 +48,7 @@ const (
 	EndSessionKey
 	DescribeRulesKey
 	WriteHoldsKey
+	CompactRecordsKey
 	endOfOwnKeys
 )
 

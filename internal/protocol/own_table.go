@@ -38,6 +38,7 @@ var ownAPIs = map[int16]ownAPI{
 	EndSessionKey:         ownRequest[EndSessionRequest](),
 	DescribeRulesKey:      ownRequest[DescribeRulesRequest](),
 	WriteHoldsKey:         ownRequest[WriteHoldsRequest](),
+	CompactRecordsKey:     ownRequest[CompactRecordsRequest](),
 }
 
 // Key implements [kmsg.Request].
@@ -811,3 +812,27 @@ func (m *WriteHoldsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst,
 
 // ReadFrom implements [kmsg.Response].
 func (m *WriteHoldsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*CompactRecordsRequest) Key() int16 { return CompactRecordsKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*CompactRecordsRequest) ResponseKind() kmsg.Response { return new(CompactRecordsResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *CompactRecordsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *CompactRecordsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*CompactRecordsResponse) Key() int16 { return CompactRecordsKey }
+
+// RequestKind implements [kmsg.Response].
+func (*CompactRecordsResponse) RequestKind() kmsg.Request { return new(CompactRecordsRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *CompactRecordsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *CompactRecordsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

@@ -117,6 +117,13 @@ func (m *move) giveUp() {
 	}
 }
 
+// IsMoving reports whether the replica is on its way to another log directory.
+func (p *Partition) IsMoving() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.move != nil
+}
+
 // DirID returns the id of the log directory that the controller is to note for the replica.
 func (p *Partition) DirID() uuid.UUID {
 	p.mu.Lock()

@@ -56,7 +56,7 @@ func (d *Dir) compact(ctx context.Context) {
 		for range d.tasks.uncompacted.Range {
 			wait = min(wait, duty.RetryGrace)
 		}
-		_ = sleep.For(ctx, wait) // the loop ends with ctx
+		d.awaitRequest(ctx, wait)
 	}
 }
 
@@ -68,9 +68,15 @@ func (d *Dir) compactDue(ctx context.Context, resting map[*Log]rest) (busy bool,
 		return false, nil
 	}
 	if err := d.o.Confirmer.Barrier(ctx); err != nil {
+		for i := range due {
+			due[i].l.request.failure.Set(unconfirmed(err))
+		}
 		return false, unconfirmed(err)
 	}
 	duty.Complete(ctx)
+	for i := range due {
+		due[i].l.request.failure.Set(nil)
+	}
 	busy = true
 	for i := range due {
 		busy = d.compactLog(ctx, &due[i], resting) && busy
@@ -99,6 +105,7 @@ func (d *Dir) compactLog(ctx context.Context, chosen *dirt, resting map[*Log]res
 		}
 		l.logger.Error("log cannot be compacted now; all its records stay", "error", err.Error())
 		d.tasks.noteUncompacted(l, err)
+		l.request.failure.Set(err)
 		if !segment.Exhausted(err) {
 			r := resting[l]
 			r.backoff.Min, r.backoff.Max = min(max(d.o.Compaction().Backoff, time.Second), duty.RetryGrace), maxCompactionRest
@@ -126,6 +133,7 @@ func (d *Dir) due(resting map[*Log]rest) (due []dirt) {
 		case err != nil:
 			l.logger.Warn("cannot determine whether the log needs compaction", "error", err.Error())
 			d.tasks.noteUncompacted(l, err)
+			l.request.failure.Set(err)
 		case dirty.due:
 			due = append(due, dirty)
 		}
@@ -192,6 +200,7 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 		d.ratio = float64(dirty) / float64(clean+dirty)
 	}
 	d.due = dirty > 0 && (d.due || d.ratio > c.MinDirtyRatio || d.from < l.remote.compactTo.Load())
+	d.due = d.due || d.from < min(d.end, l.request.to.Load())
 	return d, nil
 }
 
@@ -232,7 +241,7 @@ func (d *dirt) compact(ctx context.Context, c CompactionConfig) error {
 	r.filter = compaction.Filter{
 		Keys: keys, Transactions: compaction.NewTransactions(abortedIn(all, d.segments[0].Base, d.end)), Now: d.chosen,
 		DeleteRetention: compaction.RetentionSince(d.chosen, time.Now(), d.l.Config().DeleteRetention), Last: d.l.producers.LastBatches(), KeepEpochs: true,
-		Settled: d.l.compaction.heldFrom(),
+		Settled: d.l.compaction.heldFrom(), LogEnd: d.l.End().Offset,
 	}
 	if d.l.remote.MayHaveCopies() {
 		r.filter.Settled, r.filter.KeepAborted = 0, true

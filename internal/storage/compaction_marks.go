@@ -270,6 +270,9 @@ func (c *CompactionState) load(cleanedTo int64) {
 		c.dir.logger.Warn("the compaction marks cannot be read; followers that are out of sync will copy the whole log again", "file", compactionMarksFile, "error", err.Error())
 		m = CompactionMarks{Compacted: end, Purged: end}
 	}
+	if cleanedTo > end { // the records that get those offsets again are not compacted
+		c.redoFrom(0)
+	}
 	cleanedTo = min(cleanedTo, end)
 	if cleanedTo > m.Compacted { // by Apache Kafka or an older ottla, or the file is lost
 		m = CompactionMarks{Compacted: cleanedTo, Purged: cleanedTo}

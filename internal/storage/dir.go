@@ -212,7 +212,7 @@ func (h *home) init(d *Dir) {
 	h.parent.init(h.fs, d.o.Path)
 	h.budget.max, h.listsSegments = d.o.MaxProducers, true
 	h.janitor.fs, h.janitor.logger, h.janitor.wake = h.fs, d.o.Logger, make(chan struct{}, 1)
-	h.committer = newCommitter(d)
+	h.committer, h.requested = newCommitter(d), make(chan struct{}, 1)
 	h.retract, h.saveStart, h.checkpoint = d.retract, d.saveStart, d.checkpoint
 	h.disk, h.flushClass, h.writeback.wake = d.o.Disk, iosched.Append, make(chan struct{}, writebackWorkers)
 	h.flusher.interval, h.flusher.threads = d.o.FlushInterval, d.o.FlushThreads

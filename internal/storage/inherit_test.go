@@ -23,7 +23,7 @@ var afterReopening = map[string]string{
 		remote.marked compaction.compactedTo compaction.marks quarantine.listed producers.snapshotAt integrity.saved`,
 	"Log.inherit": `integrity.state remote.start epochs.cache producers.reset producers.mu segments.arrivals`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
-	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact remote.compactTo compaction.leases`,
+	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact remote.compactTo compaction.leases request`,
 	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate heldBack flushing identifying swapping queued flushErr mu.Mutex
 		segments.mu segments.truncations unwritten.queued unwritten.holdsAppenders epochs.recovering remote.mu compaction.mu compaction.purging
 		integrity.changing integrity.saving integrity.repairs`,

@@ -79,6 +79,8 @@ type home struct {
 	scans chan struct{}
 	// exporting is a slot for the export whose batches are being checked; see Log.fill.
 	exporting chan struct{}
+	// requested wakes the Dir's compaction for a compactionRequest. One slot; nil without a Dir.
+	requested chan struct{}
 	// quarantineRetention is what a log applies itself, for lack of a Dir; 0: it deletes nothing.
 	quarantineRetention time.Duration
 	// listsSegments: the logs keep a segment list. A log on its own does not, and removes one.
@@ -136,6 +138,7 @@ type Log struct {
 	flushErr duty.LastError // of the flusher's last sync
 
 	heldBack [cleanups]atomic.Pointer[HeldBack] // see HeldBack
+	request  compactionRequest
 
 	// foundFlushed is flushedTo as recovery has found it. The invariants of a flush hold from there
 	// on, since files below it may have been missing or corrupt. The flush lock guards it.

@@ -129,6 +129,7 @@ func (l *Log) countExpired(now time.Time, hw int64) (n, ended int, err error) {
 		// the repair of skipped batches corrects the transaction indexes of later segments.
 		upTo := min(hw, l.remote.CopiedTo(), l.RecoveryPoint(), l.Integrity().FirstAwaited(l.FirstSegmentBase()))
 		n, err = l.past(ended, now, upTo, c.LocalRetentionBytes, c.LocalRetention)
+		n = max(n, l.countRequestedCopies(upTo))
 	case c.CleanupDelete && !l.remote.IsTiered():
 		n, err = l.past(ended, now, hw, c.RetentionBytes, c.Retention)
 		ended = n

@@ -58,7 +58,11 @@ func (t *Tier) compact(ctx context.Context, replica Replica) error {
 	if err != nil || len(plan.Compact) == 0 {
 		return err
 	}
-	path, err := t.withoutOpenTxns(ctx, log, plan.Compact)
+	path, err := t.withoutOpenTxns(ctx, log, slices.Clone(plan.Compact))
+	copyTo, storeTo := log.RequestedCompaction()
+	if err == nil && len(path) < len(plan.Compact) && state.CleanTo(plan.Compact, log.Epochs()) < storeTo && copyTo <= plan.CopiedTo {
+		_, err = log.RequestCompaction(replica.HighWatermark, false, false) // so that the missing markers are copied
+	}
 	from := state.CleanTo(path, log.Epochs())
 	if err != nil || len(path) == 0 || from >= path[len(path)-1].EndIn(log.Epochs()) {
 		return err

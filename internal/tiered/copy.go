@@ -67,7 +67,7 @@ func (t *Tier) copyNext(ctx context.Context, r Replica, offset int64) (bool, err
 // Source: KIP-1241.
 func isDue(log *storage.Log, offset int64, now time.Time) bool {
 	c := log.Config()
-	if c.CopyLag == 0 || c.CopyLagBytes == 0 {
+	if requested, _ := log.RequestedCompaction(); c.CopyLag == 0 || c.CopyLagBytes == 0 || offset < requested {
 		return true
 	}
 	next, maxTimestamp, err := log.SegmentEnd(offset)

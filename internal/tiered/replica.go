@@ -49,6 +49,7 @@ func (t *Tier) snapshot(r Replica) *state.Replica {
 			MinDirtyRatio: c.MinDirtyRatio, MinCompactionLag: c.MinCompactionLag, MaxCompactionLag: c.MaxCompactionLag, CountsArrival: c.CountsArrival,
 		},
 	}
+	_, s.RequestedTo = log.RequestedCompaction()
 	s.Total.Hold = state.Hold{IsSet: true, From: r.Hold.Limit()}
 	return s
 }

@@ -159,6 +159,8 @@ func (t *Tier) Past(ctx context.Context, log *storage.Log, last int64, epoch int
 	return storage.Past{Producers: x.Producers, Epochs: x.Epochs}, s.LastOffset + 1, nil
 }
 
+var claiming = ofStore("reading from remote storage, but cannot copy segments to it")
+
 // Run looks after all replicas until ctx ends. What was being copied then is copied again later.
 func (t *Tier) Run(ctx context.Context) error {
 	var running sync.WaitGroup
@@ -168,7 +170,7 @@ func (t *Tier) Run(ctx context.Context) error {
 	for ; ctx.Err() == nil; t.wait(ctx) {
 		passCtx := t.passes.Begin(ctx)
 		var claimed bool
-		t.tasks.run(ctx, ofStore("reading from remote storage, but cannot copy segments to it"), func(ctx context.Context) (err error) {
+		t.tasks.run(ctx, claiming, func(ctx context.Context) (err error) {
 			claimed, err = t.claim.acquire(ctx, t.hasReplicas())
 			return err
 		})

@@ -190,6 +190,14 @@ func scenarios() []scenario {
 		{"UndeleteRecords", "undelete topic tiered: tiered:0 2>0", func(c *cluster) {
 			c.send(1, &protocol.UndeleteRecordsRequest{Topic: "tiered", Partitions: []int32{0}, TimeoutMs: 10_000})
 		}},
+		{"CreateTopics", "create topic keyed: .*", func(c *cluster) { c.createTopic("keyed", []int32{1}, "cleanup.policy=compact") }},
+		{"CompactRecords", "compact topic keyed: keyed:0 >0", func(c *cluster) {
+			req := &protocol.CompactRecordsRequest{Topic: "keyed", TopicID: c.nodes[1].View().Image().TopicByName("keyed").ID,
+				Partitions: []protocol.CompactRecordsRequestPartition{{Replicas: []int32{1}, Again: true}}}
+			c.send(1, req)
+			req.Partitions[0].Again = false // it only asks how far the replica is
+			c.send(1, req)
+		}},
 		{"DeleteTopics", `delete topic t: id \S+> partitions 2> replicas 2> segment.ms 3600000>`, func(c *cluster) { c.did(c.admin.kadm.DeleteTopic(c.t.Context(), "t")) }},
 
 		{"UpdateFeatures", "alter feature streams.version: level 1>0", func(c *cluster) {

@@ -577,4 +577,10 @@ var scriptMutants = []mutant{
 		new:    "_, _ = id, groups",
 		script: "group-acls-outlast-snapshots.txt",
 	},
+	{
+		name: "a requested compaction is done once the segment has rolled", file: "internal/storage/compaction_request.go",
+		old:    `return WaitFor("the sync of its last segment")`,
+		new:    "return CompactionWait{}",
+		script: "compact-on-request.txt",
+	},
 }

@@ -42,6 +42,9 @@ type Filter struct {
 	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log
 	// knows by them where the transaction began, whose records remote storage may still have.
 	KeepAborted bool
+	// LogEnd is the log end offset, or 0. The header of a batch that ends there stays. Followers and
+	// consumers could not reach the end of a log that ends in a gap.
+	LogEnd int64
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
 	// Purged is set by the Filter: the offset after the last tombstone or marker that it has
@@ -78,7 +81,7 @@ func (f *Filter) Append(dst, batch []byte) ([]byte, error) {
 		return dst, err
 	}
 	beginsEpoch := first && f.KeepEpochs
-	keepsHeader := beginsEpoch && h.BaseOffset >= f.OldEpochsEnd || all && f.KeepAborted && !h.Attributes.Control()
+	keepsHeader := beginsEpoch && h.BaseOffset >= f.OldEpochsEnd || all && f.KeepAborted && !h.Attributes.Control() || h.NextOffset() == f.LogEnd
 	if left == 0 && !keepsHeader && (!h.HasProducer() || !f.Last(&h)) {
 		if beginsEpoch {
 			f.Purged = max(f.Purged, f.OldEpochsEnd+1)

@@ -97,6 +97,17 @@ func (p *Partition) isReplaced(s *Segment, log Lineage, floor int64) bool {
 	return s.EndIn(log) > s.LastOffset
 }
 
+// UncompactedTo returns the offset up to which a log has to be compacted, so that no readable
+// segment has a record that a later one below offset to replaces. It is 0 if that is so already.
+func (p *Partition) UncompactedTo(log Lineage, to int64) (end int64) {
+	for _, s := range p.segments[:p.firstFrom(to)] {
+		if s.State == Copied && s.CompactedFor(log) < to {
+			end = max(end, to, s.EndIn(log)) // a segment is replaced only as a whole
+		}
+	}
+	return end
+}
+
 // dueForCompaction returns the segments that may be compacted, if it is time for that. They include
 // the condemned ones, whose values an undeletion would otherwise bring back without their
 // tombstones. Source: Kafka's LogCleanerManager.
@@ -108,12 +119,13 @@ func (p *Partition) dueForCompaction(r *Replica, now int64) []*Segment {
 	}
 	// The age of a compacted segment says nothing: one without records counts from its upload.
 	onDisks := p.retainedFrom(r, r.Local, max(first, CleanTo(path, r)), now)
+	requested := p.UncompactedTo(r, r.RequestedTo)
 	if i := slices.IndexFunc(path, func(s *Segment) bool {
 		if r.Total.Hold.keeps(s.EndIn(r)) {
 			return true
 		}
 		// A segment without records has nothing to protect.
-		return s.EndIn(r) > onDisks || r.MinCompactionLag > 0 && s.Size > 0 && now-s.RetentionTime(r.CountsArrival) < r.MinCompactionLag.Milliseconds()
+		return s.EndIn(r) > onDisks && s.BaseOffset >= requested || r.MinCompactionLag > 0 && s.Size > 0 && now-s.RetentionTime(r.CountsArrival) < r.MinCompactionLag.Milliseconds()
 	}); i >= 0 {
 		path = path[:i]
 	}
@@ -122,7 +134,7 @@ func (p *Partition) dueForCompaction(r *Replica, now int64) []*Segment {
 		if all += s.Size; s.EndIn(r) > clean {
 			dirty += s.Size
 			late := r.MaxCompactionLag < math.MaxInt64 && s.MaxTimestamp >= 0 && now-s.MaxTimestamp > r.MaxCompactionLag.Milliseconds()
-			urgent = urgent || late || s.isForeignTo(r) // followers delete nothing after a foreign one
+			urgent = urgent || late || clean < requested || s.isForeignTo(r) // followers delete nothing after a foreign one
 		}
 	}
 	if !urgent && float64(dirty) <= r.MinDirtyRatio*float64(all) {

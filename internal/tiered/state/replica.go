@@ -54,4 +54,7 @@ type Replica struct {
 	// Rewritten, its own or a leader's compaction may have removed aborted transactions from it,
 	// and below Purged also tombstones and markers.
 	CompactedTo, Rewritten, Purged int64
+	// RequestedTo is the offset up to which an administrator wants the store compacted now, or 0.
+	// No disk has the records below it any more.
+	RequestedTo int64
 }

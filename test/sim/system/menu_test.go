@@ -98,6 +98,7 @@ var menu = []operation{
 	{"configure", adminOp, 12, "topic", drawConfigure, configure},
 	{"delete-records", adminOp, 10, "topic keep", drawDeleteRecords, deleteRecords},
 	{"undelete", adminOp, 4, "topic trim after", drawUndelete, undelete},
+	{"compact", adminOp, 4, "topic expect", drawCompact, compactNow},
 	{"reassign", adminOp, 9, "topic replicas cancel", drawReassign, reassign},
 	{"elect", adminOp, 2, "topic", drawTopic, electPreferred},
 	{"elect-unclean", adminOp, 1, "topic remote-metadata", drawTopic, electUnclean},
