@@ -42,8 +42,9 @@ type Filter struct {
 	// KeepAborted says that the headers of aborted batches stay. A replica that copies the log
 	// knows by them where the transaction began, whose records remote storage may still have.
 	KeepAborted bool
-	// LogEnd is the log end offset, or 0. The header of a batch that ends there stays. Followers and
-	// consumers could not reach the end of a log that ends in a gap.
+	// LogEnd is the log end offset, or 0. A batch that ends there keeps its header, its tombstones
+	// and its marker. Followers could not reach the end of a log that ends in a gap, nor many
+	// consumers that of one whose last batch is empty.
 	LogEnd int64
 	// Aborted is told of each aborted transaction whose marker stays.
 	Aborted func(segment.AbortedTxn)
@@ -134,5 +135,5 @@ func (f *Filter) stays(h *record.Header, r *record.Summary, key keyHash) bool {
 
 // past reports whether the delete horizon of a batch is over.
 func (f *Filter) past(h *record.Header) bool {
-	return h.LastOffset() < f.Settled && h.Attributes.DeleteHorizon() && f.Now.UnixMilli() >= h.BaseTimestamp
+	return h.NextOffset() != f.LogEnd && h.LastOffset() < f.Settled && h.Attributes.DeleteHorizon() && f.Now.UnixMilli() >= h.BaseTimestamp
 }
