@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -220,6 +221,8 @@ func TestKeyFromField(t *testing.T) {
 	}{
 		{field: "id", in: "{\"id\": 12345678901234567890}\r\n \n{\"id\":1.50}", want: `<12345678901234567890>=<{"id": 12345678901234567890}> | <1.50>=<{"id":1.50}> | EOF`},
 		{field: "id", in: `{"a":{"id":1},"\u0069d":"\u00fc\""}`, want: `<ü">=`},
+		{field: "id", in: `{"a":"\\","b":"\",\"id\":0}","c":[{"id":1},"]"] , "id" : true }`, want: "<true>="},
+		{field: "a.b.c", in: `{"a":{"b":{"c":3}}}`, want: "<3>="},
 		{field: "id", in: `{"id":""}`, want: "<>="},
 		{field: "id", in: `{"id":{"a": [true]}}`, want: `<{"a":[true]}>=`},
 		{field: "id", in: `{"id":"a"}`, encodesKey: true, want: `<"a">=`},
@@ -231,6 +234,8 @@ func TestKeyFromField(t *testing.T) {
 		{field: "id", in: `{"id":null}`, want: `in: line 1: the field "id" is null`},
 		{field: "id", in: `{"id":1,"id":2}`, want: `in: line 1: the value has the field "id" twice`},
 		{field: "id", in: `{"id":"\ud800"}`, want: `in: line 1: the field "id": a \u escape is half`},
+		{field: "id", in: `{"id":1,"a":"cut`, want: "in: line 1: the value is not a JSON object"},
+		{field: "id", in: `{"id":01}`, want: "in: line 1: the value is not a JSON object"},
 		{field: "id", in: `[{"id":1}]`, want: "in: line 1: the value is not a JSON object"},
 		{field: "id", in: `{"id":1}{"id":2}`, want: "in: line 1: the value is not a JSON object"},
 		{field: "id", in: "{\n\"id\":1}", want: "in: line 1: the value is not a JSON object"},
@@ -239,6 +244,21 @@ func TestKeyFromField(t *testing.T) {
 		lines, _ := NewLines(strings.NewReader(test.in), "", o) // only a format can be invalid
 		check(t, test.in, KeyFromField(lines, o), test.want)
 	}
+}
+
+// FuzzKeyFromField compares the field that is found with that of encoding/json.
+func FuzzKeyFromField(f *testing.F) {
+	f.Add(`{"a":["\\",{"id":1}],"id": {"b":"\""}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		key, err := (&keyFromField{o: Options{KeyField: "id", EncodesKey: true}}).keyOf([]byte(text))
+		var fields map[string]json.RawMessage
+		if json.Unmarshal([]byte(text), &fields) != nil || err != nil && strings.Contains(err.Error(), "twice") {
+			return
+		}
+		if want := jsonValue(fields["id"]); (err != nil) != want.isNull() || err == nil && string(key) != string(want) {
+			t.Errorf("got %q, %v; want %q", key, err, want)
+		}
+	})
 }
 
 // FuzzReaders checks that every reader ends with EOF or with an error that has a line, and that
