@@ -28,7 +28,7 @@ func TestTopicCompactErasesInTheStore(t *testing.T) {
 		command(t, c.brokers[0].Addr(), lines, "produce", "people", "-z", "none", "--tombstone", "-f", `%k %v\n`)
 	}
 	c.expect("config set cluster ottla.remote.delete.delay.ms=0", cli.ExitDone)
-	c.expect("topic create people -p 1 -r 2 -c cleanup.policy=compact -c remote.storage.enable=true", cli.ExitDone)
+	c.expect("topic create people -p 1 --replication-factor 2 -c cleanup.policy=compact -c remote.storage.enable=true", cli.ExitDone)
 	produce("ann ann's-address\nbob bob's-address\n")
 	c.expect("topic compact people", cli.ExitDone, `^people +0 +2 +brokers \d,\d and the object store$`)
 	if !storeHas("ann's-address") {
