@@ -195,7 +195,7 @@ func TestUsageErrors(t *testing.T) {
 		{"consume", "consume: specify a topic, as in: ottla consume hello"},
 		{"consume a --offset soon", "--offset soon: write start, end, 42, -10, +10, @2h or @2026-12-24"},
 		{"consume a -f %q", "-f %q: unknown escape sequence %q"},
-		{"produce a some text", "produce: records come from stdin, as in: echo 'some text' | ottla produce a"},
+		{"produce a some text", "produce: records come from stdin, as in: echo 'some text' | ottla produce a; or from a file: ottla produce a <FILE"},
 		{"produce a -i xml", "-i xml: choose one of lines, jsonl, csv, raw"},
 		{"produce a --acks 2", "--acks 2: choose all, 1 or 0"},
 		{"config get plant a", "plant has no settings; specify topic NAME, broker ID, broker-loggers ID, cluster, group NAME or client-metrics NAME"},

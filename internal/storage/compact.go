@@ -200,7 +200,7 @@ func (l *Log) dirt(now time.Time, hw int64) (d dirt, err error) {
 		d.ratio = float64(dirty) / float64(clean+dirty)
 	}
 	d.due = dirty > 0 && (d.due || d.ratio > c.MinDirtyRatio || d.from < l.remote.compactTo.Load())
-	d.due = d.due || d.from < min(d.end, l.request.to.Load())
+	d.due = d.due || len(d.segments) > 0 && d.from < min(d.end, l.request.to.Load())
 	return d, nil
 }
 
