@@ -58,15 +58,32 @@ const HeaderMemory = 64
 
 // IterateWithin is [Iterate] in bounded memory, for the records from offset from on. A record is
 // too large if its encoded size and [HeaderMemory] for each header exceed limit bytes. f then gets
-// only its offset and timestamp.
+// only its offset and timestamp. It is for batches from a log, and does not validate them.
 func IterateWithin(b []byte, from int64, limit int, f func(r Record, tooLarge bool) error) error {
 	h, r, err := openBatch(b)
 	if err != nil {
 		return err
 	}
 	defer r.close()
+	if s, ok := r.src.(*snappyReader); ok {
+		s.lenient = true
+	}
 	var scratch []RecordHeader
+	small := limit / (HeaderMemory + 1) // such a record fits, however many headers it has
 	for i := range h.Count {
+		if size, start := varintAt(r.buf, r.pos); 0 <= size && size <= int64(min(small, len(r.buf)-start)) && start-r.pos <= maxVarint { // as most do
+			r.pos = start + int(size)
+			rec, ok := parseRecord(&h, r.buf[start:r.pos], &scratch)
+			if !ok {
+				return corrupt("record %d does not fit its length of %d bytes", i, size)
+			}
+			if rec.Offset >= from {
+				if err := f(rec, false); err != nil {
+					return err
+				}
+			}
+			continue
+		}
 		size, timestampDelta, offsetDelta, ok, err := r.recordStart()
 		rec := Record{Offset: h.BaseOffset + offsetDelta, Timestamp: h.timestamp(timestampDelta)}
 		tooLarge := size > int64(limit)
@@ -107,15 +124,16 @@ func headerCount(b []byte) int64 {
 
 // parseRecord reads a record without its length. ok is false unless b is exactly one record.
 func parseRecord(h *Header, b []byte, scratch *[]RecordHeader) (rec Record, ok bool) {
-	if len(b) < 1 {
-		return rec, false
+	timestampDelta, i := varintAt(b, 1) // a record's attributes have no meaning yet
+	offsetDelta, i := varintAt(b, i)
+	rec.Timestamp, rec.Offset = h.timestamp(timestampDelta), h.BaseOffset+offsetDelta
+	rec.Key, i = nullableAt(b, i)
+	rec.Value, i = nullableAt(b, i)
+	count, i := varintAt(b, i)
+	if count == 0 || i > len(b) {
+		return rec, i == len(b)
 	}
-	p := parser{b: b[1:], ok: true} // a record's attributes have no meaning yet
-	rec.Timestamp = h.timestamp(p.varint())
-	rec.Offset = h.BaseOffset + p.varint()
-	rec.Key = p.nullable()
-	rec.Value = p.nullable()
-	count := p.varint()
+	p := parser{b: b[i:], ok: true}
 	if count < 0 || count > int64(len(p.b)) { // a header takes at least two bytes
 		return rec, false
 	}
@@ -127,11 +145,41 @@ func parseRecord(h *Header, b []byte, scratch *[]RecordHeader) (rec Record, ok b
 		}
 		headers = append(headers, RecordHeader{Key: key, Value: value})
 	}
-	*scratch = headers
-	if count > 0 {
-		rec.Headers = headers
-	}
+	*scratch, rec.Headers = headers, headers
 	return rec, p.ok && len(p.b) == 0
+}
+
+// varintAt reads the varint at b[i:], and returns the index after it. That is beyond len(b) if
+// there is none, also for such an i.
+func varintAt(b []byte, i int) (v int64, next int) {
+	var u uint64
+	switch {
+	case i >= len(b):
+		return 0, len(b) + 1
+	case b[i] < 0x80:
+		u, next = uint64(b[i]), i+1
+	case i+1 < len(b) && b[i+1] < 0x80:
+		u, next = uint64(b[i]&0x7f)|uint64(b[i+1])<<7, i+2
+	default:
+		if u, next = binary.Uvarint(b[i:]); next <= 0 {
+			return 0, len(b) + 1
+		}
+		next += i
+	}
+	return int64(u>>1) ^ -int64(u&1), next
+}
+
+// nullableAt is varintAt for a length and as many bytes, which are nil if the length is -1.
+func nullableAt(b []byte, i int) (v []byte, next int) {
+	n, i := varintAt(b, i)
+	if n == -1 {
+		return nil, i
+	}
+	if n < 0 || n > int64(len(b)-i) {
+		return nil, len(b) + 1
+	}
+	next = i + int(n)
+	return b[i:next:next], next
 }
 
 // A parser reads fields from the start of b. Once a field does not fit, ok stays false.

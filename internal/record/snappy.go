@@ -32,6 +32,9 @@ type snappyReader struct {
 	xerial bool
 	block  []byte // decoded and not read yet
 	buf    []byte // the memory of block
+	// lenient also accepts the extensions of S2, whose decoder is faster. It is for batches that a
+	// broker has accepted.
+	lenient bool
 }
 
 // maxIdleSnappyBuffer is how many bytes of memory an idle reader keeps.
@@ -105,7 +108,11 @@ func (r *snappyReader) decode(block []byte) error {
 	if n > cap(r.buf) {
 		r.buf = make([]byte, n)
 	}
-	r.block, err = snappy.DecodeStrict(r.buf[:n], block) // s2 also reads what clients cannot
+	if r.lenient {
+		r.block, err = s2.Decode(r.buf[:n], block)
+	} else {
+		r.block, err = snappy.DecodeStrict(r.buf[:n], block) // s2 also reads what clients cannot
+	}
 	return err
 }
 
