@@ -19,6 +19,7 @@ type Record struct {
 	Partition   int32          `json:"partition" doc:"read by produce only with --keep-partitions"`
 	Offset      int64          `json:"offset" doc:"not read by produce"`
 	Timestamp   time.Time      `json:"timestamp,omitzero"`
+	TimestampMs int64          `json:"timestamp_ms,omitempty" doc:"replaces a timestamp outside the years 0 to 9999, such as one in microseconds; not read by produce"`
 	Key         *string        `json:"key"`
 	KeyBytes    []byte         `json:"key_base64,omitempty"`
 	Value       *string        `json:"value"`
@@ -54,6 +55,9 @@ type RecordHeader struct {
 // [serde.Registry.Readable].
 func RecordOf(r *kgo.Record, by serde.Schemas) Record {
 	j := Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), LeaderEpoch: r.LeaderEpoch, KeySchema: by.Key, ValueSchema: by.Value}
+	if !IsDate(j.Timestamp) {
+		j.Timestamp, j.TimestampMs = time.Time{}, r.Timestamp.UnixMilli()
+	}
 	j.Key, j.KeyBytes = TextOrBytes(r.Key)
 	j.Value, j.ValueBytes = TextOrBytes(r.Value)
 	for _, h := range r.Headers {
@@ -63,6 +67,9 @@ func RecordOf(r *kgo.Record, by serde.Schemas) Record {
 	}
 	return j
 }
+
+// IsDate reports whether RFC 3339, and so JSON, can express a time.
+func IsDate(t time.Time) bool { return 0 <= t.UTC().Year() && t.UTC().Year() <= 9999 }
 
 // TextOrBytes returns b as text if it is UTF-8, else as bytes. For nil it returns nil twice.
 func TextOrBytes(b []byte) (*string, []byte) {

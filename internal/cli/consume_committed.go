@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin/query"
 	"ottla/internal/admin/rawlog"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/topicpartition"
@@ -28,9 +28,10 @@ func (a *app) readsCommitted(flag bool) (bool, error) {
 // deliveredEnd returns the offset after the last record or marker below end that a read_committed
 // consumer gets, or start if there is none.
 //
-// A range is complete when an offset at or after its last one arrives. For aborted records that is
-// their marker. But a fetch stops at an open transaction, and the marker may lie beyond that. The
-// range must then end before the aborted records, or `consume` would wait for the open transaction.
+// A group's range is complete when an offset at or after its last one arrives. For aborted records
+// that is their marker. But a fetch stops at an open transaction, and the marker may lie beyond
+// that. The range must then end before the aborted records, or `consume` would wait for the open
+// transaction.
 func deliveredEnd(ctx context.Context, client *kgo.Client, topic kadm.TopicDetail, partition int32, start, end int64) (int64, error) {
 	fetcher := rawlog.Fetcher{Client: client, ReadCommitted: true, MaxBytes: rawlog.ChunkBytes, PartitionBytes: rawlog.ChunkBytes, MaxWait: retryPause}
 	for window := int64(1); end > start; window *= 2 {
@@ -62,14 +63,11 @@ func deliveredEnd(ctx context.Context, client *kgo.Client, topic kadm.TopicDetai
 }
 
 // noteOpenTransactions names the partitions whose range an open transaction has ended early.
-func (a *app) noteOpenTransactions(plan map[topicpartition.ByName]readRange) {
-	byName := func(x, y topicpartition.ByName) int {
-		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
-	}
-	for _, tp := range slices.SortedFunc(maps.Keys(plan), byName) {
-		if r := plan[tp]; r.heldBack > 0 {
+func (a *app) noteOpenTransactions(ranges query.Ranges) {
+	for _, tp := range slices.SortedFunc(maps.Keys(ranges), topicpartition.ByName.Compare) {
+		if r := ranges[tp]; r.HeldBack > 0 {
 			a.note("%s-%d: an open transaction ends the range at offset %d, %s early (see: ottla txn list; to read on: -X isolation.level=read_uncommitted)",
-				tp.Topic, tp.Partition, r.lastStable, humanize.Plural(r.heldBack, "offset"))
+				tp.Topic, tp.Partition, r.LastStable, humanize.Plural(r.HeldBack, "offset"))
 		}
 	}
 }

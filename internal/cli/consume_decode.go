@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin/query"
 	"ottla/internal/admin/schemas"
 	"ottla/internal/schema/serde"
 )
@@ -16,11 +17,11 @@ var decodeModes = []string{"auto", "always", "never"}
 // user wants the bytes, perhaps for `produce` with the same format.
 var exactFormat = regexp.MustCompile(`^(%%|[^%]|%[^%])*?%([KV]|[kv]\{)`)
 
-// A registryOpener returns the registry that decodes the records which a client reads, or nil.
-type registryOpener func(*kgo.Client) *serde.Registry
+// A decoderOpener returns the decoder of the records which a client reads, or nil.
+type decoderOpener func(*kgo.Client) query.Decoder
 
 // decoding checks --decode and --registry. It makes no request.
-func (a *app) decoding(c *consumeFlags) (registryOpener, error) {
+func (a *app) decoding(c *consumeFlags) (decoderOpener, error) {
 	if err := oneOf("--decode", c.decode, decodeModes); err != nil {
 		return nil, err
 	}
@@ -30,10 +31,12 @@ func (a *app) decoding(c *consumeFlags) (registryOpener, error) {
 		return nil, usagef("--registry: %s", err)
 	case named != nil && c.decode == "never":
 		return nil, usagef("consume: --registry and --decode never cannot be combined")
-	case named != nil, c.decode == "never", c.decode == "auto" && exact:
-		return func(*kgo.Client) *serde.Registry { return named }, nil
+	case named != nil:
+		return func(*kgo.Client) query.Decoder { return named.Readable }, nil
+	case c.decode == "never", c.decode == "auto" && exact:
+		return func(*kgo.Client) query.Decoder { return nil }, nil
 	case c.decode == "always":
-		return func(client *kgo.Client) *serde.Registry { return serde.Over(schemas.Transport(client)) }, nil
+		return func(client *kgo.Client) query.Decoder { return serde.Over(schemas.Transport(client)).Readable }, nil
 	}
-	return func(client *kgo.Client) *serde.Registry { return serde.Discover(schemas.Transport(client)) }, nil
+	return func(client *kgo.Client) query.Decoder { return serde.Discover(schemas.Transport(client)).Readable }, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,10 @@ import (
 	"ottla/internal/base/topicpartition"
 )
 
-// A member knows which partitions its group has assigned to this `consume`. The nil member belongs
-// to a `consume` without a group.
+// memberMetadataAge is how soon the member of a group notices added partitions.
+const memberMetadataAge = 5 * time.Second
+
+// A member knows which partitions its group has assigned to this `consume`.
 type member struct {
 	mu struct {
 		sync.Mutex
@@ -27,22 +30,18 @@ type member struct {
 
 // consumeInGroup reads from the offsets that the group committed, and commits those of the records
 // that it has written out.
-func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.StartRule, opts []kgo.Opt, out recordPrinter) error {
-	first, err := c.groupStart(start)
+func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, out *recordOutput) error {
+	first, err := c.groupStart()
 	if err != nil {
 		return err
 	}
-	planner, err := a.dial(ctx)
+	p, err := a.planConsume(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer planner.Close()
-	adm := a.adminOf(planner)
-	plan, err := a.awaitPlan(ctx, planner, c, start)
-	if err != nil {
-		return err
-	}
-	if err := a.planFromGroup(ctx, adm, c.group, plan); err != nil {
+	defer p.client.Close()
+	adm := a.adminOf(p.client)
+	if err := a.planFromGroup(ctx, adm, c, p); err != nil {
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			queues, _ := adm.ListGroupsByType(ctx, []string{"share"}) // without them, err has to do
 			if _, taken := queues[c.group]; taken {
@@ -55,29 +54,32 @@ func (a *app) consumeInGroup(ctx context.Context, c consumeFlags, start admin.St
 	m.mu.assigned = map[topicpartition.ByName]bool{}
 	// If retention has passed a committed offset, --offset end would skip the records that are
 	// left.
-	opts = append(opts, kgo.ConsumeStartOffset(first), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(topicsOf(plan)...),
+	opts := []kgo.Opt{kgo.ConsumeStartOffset(first), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(), kgo.MetadataMaxAge(memberMetadataAge)}
+	if c.committed {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	client, err := a.dial(ctx, append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(p.topics.Names()...),
 		kgo.AutoCommitMarks(), kgo.OnPartitionsAssigned(m.given), kgo.OnPartitionsRevoked(m.taken), kgo.OnPartitionsLost(m.lost))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	err = a.follow(ctx, client, newReading(c, client, plan, out), m)
+	err = a.readAsMember(ctx, client, m, c, p, out)
 	committing, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout) // also after Ctrl-C
 	defer cancel()
 	return errors.Join(err, admin.Failed("commit offsets of group "+c.group, client.CommitMarkedOffsets(committing), "", ""))
 }
 
 // groupStart returns where to begin in partitions for which the group has committed nothing.
-func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
-	if len(c.partitions) > 0 {
+func (c *consumeFlags) groupStart() (kgo.Offset, error) {
+	if len(c.Partitions) > 0 {
 		return kgo.Offset{}, usagef("consume: --partition cannot be combined with --group, because the group assigns the partitions")
 	}
-	if c.key != "" || c.search != "" {
-		return kgo.Offset{}, usagef("consume: --key and --search cannot be combined with --group, because the group would commit the records that they hide; search without --group")
+	if c.HasConditions() {
+		return kgo.Offset{}, usagef("consume: --key, --search, --field and --header cannot be combined with --group, because the group would commit the records that they hide; search without --group")
 	}
-	switch {
-	case start.Kind == "start" && start.N == 0:
+	switch start := c.From; {
+	case start.Kind == "", start.Kind == "start" && start.N == 0:
 		return kgo.NewOffset().AtStart(), nil
 	case start.Kind == "end" && start.N == 0:
 		return kgo.NewOffset().AtEnd(), nil
@@ -87,19 +89,65 @@ func (c *consumeFlags) groupStart(start admin.StartRule) (kgo.Offset, error) {
 	return kgo.Offset{}, usagef("consume: with --group, --offset is start, end or @TIME (to reset a group's offsets: ottla group seek)")
 }
 
-// planFromGroup changes the plan to begin at the offsets that the group has committed.
-func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, group string, plan map[topicpartition.ByName]readRange) error {
-	committed, err := admin.CommittedOffsets(ctx, adm, group, false, a.timeout)
+// planFromGroup changes the ranges to begin at the offsets that the group has committed, and to end
+// with a record or marker that a member gets.
+func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, c consumeFlags, p consumePlan) error {
+	committed, err := admin.CommittedOffsets(ctx, adm, c.group, false, a.timeout)
 	if err != nil {
 		return err
 	}
-	committed.Each(func(o kadm.OffsetResponse) {
-		tp := topicpartition.ByName{Topic: o.Topic, Partition: o.Partition}
-		if r, ok := plan[tp]; ok && o.At >= 0 {
-			r.from = o.At
-			plan[tp] = r
+	for tp, r := range p.ranges {
+		if o, ok := committed.Lookup(tp.Topic, tp.Partition); ok && o.At >= 0 {
+			r.From = o.At
 		}
-	})
+		if c.toEnd && r.LastStable < r.End {
+			if r.To, err = deliveredEnd(ctx, p.client, p.topics[tp.Topic], tp.Partition, max(r.From, r.Start), r.To); err != nil {
+				return admin.Failed("find offsets of "+tp.String(), err, "", "")
+			}
+		}
+		p.ranges[tp] = r
+	}
+	return nil
+}
+
+// readAsMember prints records until --number or --end is reached, or ctx ends.
+func (a *app) readAsMember(ctx context.Context, client *kgo.Client, m *member, c consumeFlags, p consumePlan, out *recordOutput) error {
+	a.noteNoRecords(c, p.ranges)
+	open := map[topicpartition.ByName]bool{} // partitions with records left to read before --end
+	for tp, r := range p.ranges {
+		if r.From < r.To {
+			open[tp] = true
+		}
+	}
+	for outages := (outages{}); !c.toEnd || !m.done(open); {
+		fetches := m.poll(ctx, client)
+		if err := cmp.Or(ctx.Err(), outages.check(fetches, c.group, a.retryTimeout())); err != nil {
+			return err
+		}
+		var passed []*kgo.Record
+		for iter := fetches.RecordIter(); !iter.Done() && !out.isFull(); {
+			record := iter.Next()
+			tp := topicpartition.ByName{Topic: record.Topic, Partition: record.Partition}
+			if record.Offset >= p.ranges[tp].To-1 {
+				delete(open, tp)
+			}
+			if c.toEnd && record.Offset >= p.ranges[tp].To {
+				client.PauseFetchPartitions(map[string][]int32{tp.Topic: {tp.Partition}})
+			} else if passed = append(passed, record); !record.Attrs.IsControl() {
+				if err := out.take(new(p.reader.Decoder.Decode(ctx, record))); err != nil {
+					return err
+				}
+			}
+		}
+		if err := a.out.Flush(); err != nil {
+			return err
+		}
+		client.MarkCommitRecords(passed...) // only now: a group must not commit what a failed write has lost
+		if out.isFull() {
+			return nil
+		}
+	}
+	a.noteOpenTransactions(p.ranges)
 	return nil
 }
 
@@ -130,9 +178,6 @@ func (m *member) change(partitions map[string][]int32, assigned bool) {
 
 // done reports whether none of the open partitions is assigned to this member.
 func (m *member) done(open map[topicpartition.ByName]bool) bool {
-	if m == nil {
-		return len(open) == 0
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for tp := range open {
@@ -148,9 +193,6 @@ func (m *member) done(open map[topicpartition.ByName]bool) bool {
 const lookAgain = 200 * time.Millisecond
 
 func (m *member) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
-	if m == nil {
-		return client.PollFetches(ctx)
-	}
 	waiting, cancel := context.WithTimeout(ctx, lookAgain)
 	defer cancel()
 	fetches := client.PollFetches(waiting)
@@ -160,9 +202,23 @@ func (m *member) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
 	return fetches
 }
 
-// written marks records for the next commit. They must have left the process.
-func (m *member) written(client *kgo.Client, records []*kgo.Record) {
-	if m != nil {
-		client.MarkCommitRecords(records...)
+// outages are those of the partitions that are read.
+type outages map[topicpartition.ByName]*admin.Outage
+
+// check returns the first error of the fetches that is not worth waiting for any longer.
+func (o outages) check(fetches kgo.Fetches, group string, patience time.Duration) error {
+	for _, e := range fetches.Errors() {
+		if e.Topic == "" {
+			return admin.Failed("consume as a member of group "+group, e.Err, "", "")
+		}
+		tp := topicpartition.ByName{Topic: e.Topic, Partition: e.Partition}
+		if o[tp] == nil {
+			o[tp] = new(admin.Outage)
+		}
+		if o[tp].Tolerates(e.Err, patience) {
+			continue
+		}
+		return admin.Failed(fmt.Sprintf("fetch %s-%d", e.Topic, e.Partition), e.Err, "", "")
 	}
+	return nil
 }

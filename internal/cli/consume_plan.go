@@ -1,51 +1,67 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/query"
+	"ottla/internal/admin/rawlog"
 	"ottla/internal/base/sleep"
 	"ottla/internal/base/topicpartition"
 )
 
-// A readRange is what to read of a partition: from its first offset up to, but not including,
-// --until or the end that the partition had when the command began.
-type readRange struct {
-	from, to int64
-	// heldBack is how many offsets the range lacks because a transaction is open at lastStable.
-	heldBack, lastStable int64
+// A consumePlan is what `consume` has to read when it begins.
+type consumePlan struct {
+	client *kgo.Client
+	reader *query.Reader
+	topics kadm.TopicDetails
+	ranges query.Ranges
 }
 
-func topicsOf(plan map[topicpartition.ByName]readRange) []string {
-	topics := kadm.TopicsSet{}
-	for tp := range plan {
-		topics.Add(tp.Topic, tp.Partition)
+// fetchWait is the default of fetch.max.wait.ms, as in Java.
+const fetchWait = 500 * time.Millisecond
+
+// planConsume connects, and finds the topics and their ranges. The caller closes the plan's client.
+func (a *app) planConsume(ctx context.Context, c consumeFlags) (p consumePlan, err error) {
+	if p.client, err = a.dial(ctx, kgo.MetadataMinAge(retryPause)); err != nil {
+		return p, err
 	}
-	return topics.Topics()
+	option := p.client.OptValue
+	fetcher := rawlog.Fetcher{Client: p.client, ReadCommitted: c.committed, MaxWait: fetchWait, Rack: option(kgo.Rack).(string),
+		MinBytes: option(kgo.FetchMinBytes).(int32), MaxBytes: option(kgo.FetchMaxBytes).(int32), PartitionBytes: option(kgo.FetchMaxPartitionBytes).(int32)}
+	if a.client.Get("fetch.max.wait.ms") != "" {
+		fetcher.MaxWait = option(kgo.FetchMaxWait).(time.Duration)
+	}
+	if p.reader, err = query.NewReader(c.Query, query.Source{Fetcher: fetcher, Decoder: c.openDecoder(p.client)}); err == nil {
+		err = a.awaitRanges(ctx, c, &p)
+	}
+	if err != nil {
+		p.client.Close()
+	}
+	return p, err
 }
 
-// awaitPlan is planConsume, tried again while partitions have no leader that answers.
-func (a *app) awaitPlan(ctx context.Context, client *kgo.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
+// awaitRanges is findRanges, tried again while partitions have no leader that answers.
+func (a *app) awaitRanges(ctx context.Context, c consumeFlags, p *consumePlan) error {
 	var o admin.Outage
 	for tries := 1; ; tries++ {
-		plan, err := a.planConsume(ctx, client, c, start)
+		err := a.findRanges(ctx, c, p)
 		if err == nil || !o.Tolerates(err, a.retryTimeout()) {
-			return plan, err
+			return err
 		}
 		if tries == 1 {
 			a.note("%s; retrying for %s", err, a.retryTimeout())
 		}
 		if sleep.For(ctx, retryPause) != nil {
-			return plan, err
+			return err
 		}
 	}
 }
@@ -70,54 +86,17 @@ func (a *app) topicsToConsume(ctx context.Context, adm *kadm.Client, c consumeFl
 	return topics, nil
 }
 
-func (a *app) planConsume(ctx context.Context, client *kgo.Client, c consumeFlags, start admin.StartRule) (map[topicpartition.ByName]readRange, error) {
-	adm := kadm.NewClient(client)
-	topics, err := a.topicsToConsume(ctx, adm, c)
-	if err != nil {
-		return nil, err
+func (a *app) findRanges(ctx context.Context, c consumeFlags, p *consumePlan) (err error) {
+	if p.topics, err = a.topicsToConsume(ctx, kadm.NewClient(p.client), c); err != nil {
+		return err
 	}
-	names := topics.Names()
-	at, err := admin.FindLandmarks(ctx, adm, names, start)
-	if err != nil {
-		return nil, err
+	if p.ranges = p.reader.Ranges(ctx, p.topics); len(p.ranges) == 0 {
+		return usagef("consume: %s has no such partition", strings.Join(p.topics.Names(), ", "))
 	}
-	stop, stops, stable := cmp.Or(c.stop, &admin.StartRule{Kind: "end"}), kadm.ListedOffsets{}, at.End
-	if stop.Kind == "time" {
-		stops, err = adm.ListOffsetsAfterMilli(ctx, stop.N, names...)
-	}
-	if err == nil && c.committed {
-		stable, err = adm.ListCommittedOffsets(ctx, names...)
-	}
-	if err != nil {
-		return nil, admin.Failed("find offsets of "+strings.Join(names, ", "), err, "", "")
-	}
-	plan := map[topicpartition.ByName]readRange{}
-	var bad error
-	at.End.Each(func(end kadm.ListedOffset) {
-		if bad != nil || len(c.partitions) > 0 && !slices.Contains(c.partitions, end.Partition) {
-			return
+	for _, tp := range slices.SortedFunc(maps.Keys(p.ranges), topicpartition.ByName.Compare) {
+		if err := p.ranges[tp].Err; err != nil {
+			return admin.Failed("find offsets of "+tp.String(), err, "", "")
 		}
-		first, _ := at.Start.Lookup(end.Topic, end.Partition)
-		later, _ := at.After.Lookup(end.Topic, end.Partition)
-		last, _ := stops.Lookup(end.Topic, end.Partition)
-		lso, _ := stable.Lookup(end.Topic, end.Partition)
-		err := errors.Join(end.Err, first.Err, later.Err, last.Err, lso.Err)
-		r := readRange{from: start.From(first.Offset, end.Offset, later.Offset), to: stop.From(first.Offset, end.Offset, last.Offset)}
-		if transactionIsOpen := lso.Offset < end.Offset; err == nil && transactionIsOpen {
-			r.lastStable = max(lso.Offset, first.Offset)
-			if start.Kind == "end" { // as in Java, the end is the last stable offset
-				r.from = start.From(first.Offset, r.lastStable, later.Offset)
-			}
-			r.heldBack, r.to = max(r.to-r.lastStable, 0), min(r.to, r.lastStable)
-			if c.toEnd {
-				r.to, err = deliveredEnd(ctx, client, topics[end.Topic], end.Partition, first.Offset, r.to)
-			}
-		}
-		bad = admin.Failed(fmt.Sprintf("find offsets of %s-%d", end.Topic, end.Partition), err, "", "")
-		plan[topicpartition.ByName{Topic: end.Topic, Partition: end.Partition}] = r
-	})
-	if bad == nil && len(plan) == 0 {
-		bad = usagef("consume: %s has no such partition", strings.Join(names, ", "))
 	}
-	return plan, bad
+	return nil
 }

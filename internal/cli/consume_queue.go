@@ -9,25 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/query"
 	"ottla/internal/base/quote"
 )
 
 // consumeQueue reads as a member of a share group (KIP-932). It accepts a record once that is
 // printed. The others go back to the queue.
-func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.StartRule, out recordPrinter) error {
+func (a *app) consumeQueue(ctx context.Context, c consumeFlags, out *recordOutput) error {
 	if err := c.checkQueue(); err != nil {
 		return err
 	}
-	planner, err := a.dial(ctx)
+	p, err := a.planConsume(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer planner.Close()
-	adm := a.adminOf(planner)
-	plan, err := a.awaitPlan(ctx, planner, c, start)
-	if err != nil {
-		return err
-	}
+	defer p.client.Close()
+	adm := a.adminOf(p.client)
 	// The client would ask to join a group of another kind for ever. If the groups cannot be
 	// listed, it says why when it joins.
 	others, _ := adm.ListGroupsByType(ctx, []string{"classic", "consumer", "streams"})
@@ -39,7 +36,7 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.Star
 	}
 	var refusals sync.Mutex
 	var refused error
-	opts := []kgo.Opt{kgo.ShareGroup(c.queue), kgo.ConsumeTopics(topicsOf(plan)...), kgo.ShareMaxRecordsStrict(),
+	opts := []kgo.Opt{kgo.ShareGroup(c.queue), kgo.ConsumeTopics(p.topics.Names()...), kgo.MetadataMaxAge(memberMetadataAge), kgo.ShareMaxRecordsStrict(),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			refusals.Lock()
 			defer refusals.Unlock()
@@ -55,7 +52,7 @@ func (a *app) consumeQueue(ctx context.Context, c consumeFlags, start admin.Star
 		return err
 	}
 	defer client.Close()
-	err = a.workOff(ctx, client, newReading(c, client, plan, out))
+	err = a.workOff(ctx, client, c.queue, p.reader.Decoder, out)
 	client.MarkAcks(kgo.AckRelease)
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout) // also after Ctrl-C
 	defer cancel()
@@ -70,8 +67,8 @@ func (c *consumeFlags) checkQueue() error {
 	switch {
 	case c.group != "":
 		return usagef("consume: --queue and --group cannot be combined")
-	case len(c.partitions) > 0 || c.key != "" || c.search != "":
-		return usagef("consume: --partition, --key and --search cannot be combined with --queue, because a share group delivers any of its records")
+	case len(c.Partitions) > 0 || c.HasConditions():
+		return usagef("consume: --partition, --key, --search, --field and --header cannot be combined with --queue, because a share group delivers any of its records")
 	case c.toEnd:
 		return usagef("consume: a share group has no end offset, because records may be redelivered; stop with -n or Ctrl-C")
 	case c.set.Changed("offset"):
@@ -83,18 +80,18 @@ func (c *consumeFlags) checkQueue() error {
 }
 
 // workOff prints and accepts records until --number is reached, or ctx ends.
-func (a *app) workOff(ctx context.Context, client *kgo.Client, r *reading) error {
+func (a *app) workOff(ctx context.Context, client *kgo.Client, group string, decoder query.Decoder, out *recordOutput) error {
 	outages := outages{}
-	for r.number <= 0 || r.printed < r.number {
-		fetches := client.PollRecords(ctx, int(r.number-r.printed)) // without --number: all
+	for !out.isFull() {
+		fetches := client.PollRecords(ctx, int(out.limit-out.printed)) // without --number: all
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := outages.check(fetches, r.queue, a.retryTimeout()); err != nil {
+		if err := outages.check(fetches, group, a.retryTimeout()); err != nil {
 			return err
 		}
 		for record := range fetches.RecordsAll() {
-			if _, err := r.take(ctx, record); err != nil {
+			if err := out.take(new(decoder.Decode(ctx, record))); err != nil {
 				return err
 			}
 		}

@@ -18,7 +18,7 @@ import (
 
 func (a *app) groups() *cobra.Command {
 	return plural(group("group", "Consumer, share and streams groups: list, describe (lag), seek (reset offsets), replay dead letters, delete offsets, delete.",
-		a.groupList(), a.groupDescribe(), a.groupSeek(), a.groupReplay(), a.groupDeleteOffsets(), a.groupDelete()))
+		a.groupList(), a.groupDescribe(), a.groupPassed(), a.groupSeek(), a.groupReplay(), a.groupDeleteOffsets(), a.groupDelete()))
 }
 
 var groupListing = listing[admin.GroupLag]{

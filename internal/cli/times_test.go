@@ -87,7 +87,7 @@ func TestCommandsRefuseTimeWithoutZone(t *testing.T) {
 	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.FixedZone("", -5*3600))
 	none := pflag.NewFlagSet("", pflag.ContinueOnError)
 	_, seek := (&seekFlags{set: none, toDatetime: "03:10"}).goal(now, nil)
-	_, consume := (&consumeFlags{set: none, group: "g", offset: "@03:10"}).parseRange(now)
+	consume := (&consumeFlags{group: "g", offsets: []string{"@03:10"}}).completeQuery(now)
 	produce := (&produceFlags{headers: []string{"ottla-deliver-at=2027-01-05T03:10"}}).resolveDeliverAt(now)
 	for _, err := range []error{seek, consume, produce} {
 		if err == nil || !strings.Contains(err.Error(), "2027-01-05T03:10:00-05:00 for local time, or 2027-01-05T03:10:00Z") {

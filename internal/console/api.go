@@ -17,6 +17,7 @@ func api(node Node, cluster *pages.Source, running *streams, clusterName string)
 	return map[string]http.Handler{
 		"topics/{name}/records":       onlyLocal(records(a, running)),
 		"topics/{name}/download":      onlyLocal(download(a, running)),
+		"topics/{name}/passed":        passages(a),
 		"topics/{name}/reassignments": answerFor(a, (*pages.Pages).Reassignments),
 		"topics/{name}/schemas":       answerFor(a, (*pages.Pages).TopicSubjects),
 		"topics/{name}/audit":         answerFor(a, (*pages.Pages).TopicAudit),

@@ -50,11 +50,13 @@ const { changing, change } = (() => {
     produce: ({ name }) => {
       const subjects = get(`${topicPath(name)}/schemas`) || [], ofValues = subjects.find(x => x.subject.endsWith('-value')), value = area('value', 'Value');
       value.querySelector('textarea').textContent = ofValues && get(`${topicPath(name)}/sample`)?.value || '';
+      const unsure = facts.get(`${topicPath(name)}/schemas`)?.error;
       const schemaField = part => line(`${part}_schema`, `Schema that encodes the ${part} from JSON`,
         { placeholder: 'none, or subject, or subject@version', value: subjects.find(x => x.subject.endsWith(`-${part}`))?.subject });
       return {
         title: `Write a record to ${name}`, path: `${topicPath(name)}/records`, act: 'Write it',
-        fields: [line('key', 'Key', { placeholder: 'none' }), choice('kind', 'Kind', [['value', 'with a value'], ['tombstone', 'tombstone: deletes the key']], 'value'),
+        fields: [unsure && labelled(`The topic’s schemas are unknown: ${unsure}. Write the record although its consumers may not be able to read it`, h('input', { type: 'checkbox', required: true })),
+          line('key', 'Key', { placeholder: 'none' }), choice('kind', 'Kind', [['value', 'with a value'], ['tombstone', 'tombstone: deletes the key']], 'value'),
           onlyFor('value', value, true), area('headers', 'Headers, one on each line', { rows: 2, placeholder: 'name=value' }), whole('partition', 'Partition', { placeholder: 'chosen by the key' }),
           h('details', { open: subjects.length > 0 }, h('summary', 'Schemas'), schemaField('key'), onlyFor('value', schemaField('value'), true),
             (!ofValues || ofValues.type === 'PROTOBUF') && onlyFor('value', line('message', 'Protobuf message of the value', { placeholder: 'the first' }), true),

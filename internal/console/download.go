@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/query"
 	"ottla/internal/console/pages"
 )
 
@@ -19,11 +20,10 @@ type format struct {
 	write             func(io.Writer, []admin.Record) error
 }
 
-// formats has the formats by their file extension. Without a byte order mark, Excel does not read
-// CSV as UTF-8.
+// formats has the formats by their file extension.
 var formats = map[string]format{
 	"jsonl": {"application/jsonl", "", writeJSONLines},
-	"csv":   {"text/csv; charset=utf-8", "\ufeffpartition,offset,timestamp,key,value,tombstone,headers,key_base64,value_base64\n", writeCSV},
+	"csv":   {"text/csv; charset=utf-8", query.CSV{}.Head(), writeCSV},
 }
 
 // download answers with all records that a search finds, as a file. It has the parameters of
@@ -52,6 +52,9 @@ func download(a *asked, running *streams) http.Handler {
 			if b.Omitted > 0 {
 				return fmt.Errorf("the record at %s is too large for the console; read %s with ottla consume", b.OmittedAt, q.Topic)
 			}
+			if b.Unreadable > 0 {
+				return fmt.Errorf("a record cannot be decoded or read, at %s; decode=never downloads the bytes", b.UnreadableAt)
+			}
 			return out.send(func(w io.Writer) error {
 				_, err := io.WriteString(w, f.head)
 				f.head = ""
@@ -66,6 +69,16 @@ func download(a *asked, running *streams) http.Handler {
 			refuse(w, statusOfQuery(err), err)
 		}
 	})
+}
+
+// writeCSV writes records as `ottla consume -o csv` does.
+func writeCSV(w io.Writer, records []admin.Record) error {
+	for i := range records {
+		if _, err := io.WriteString(w, query.CSV{}.Row(&records[i])); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeJSONLines writes records as `ottla consume -o jsonl` does.

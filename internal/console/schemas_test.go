@@ -133,7 +133,8 @@ func TestRightsOfSubjects(t *testing.T) {
 	}{
 		{"schemas", "salaries", "orders-value", http.StatusOK},
 		{"topics/orders/schemas", "salaries", "orders-value", http.StatusOK},
-		{"topics/orders/download", "secret", `{\"buyer\":\"Ada\"}`, http.StatusOK},
+		{"topics/orders/records?since=0", "secret", `{\"buyer\":\"Ada\"}`, http.StatusOK},
+		{"topics/orders/download", "secret", "DESCRIBE on the topic of one of its subjects", http.StatusServiceUnavailable},
 		{"topics/salaries/schemas", "AVRO", "DESCRIBE on topic salaries", http.StatusForbidden},
 		{"schemas/subject?name=salaries-value", "secret", "DESCRIBE on topic salaries", http.StatusForbidden},
 		{"schemas/subject?name=orders-key", "secret", "DESCRIBE on topic salaries", http.StatusForbidden},

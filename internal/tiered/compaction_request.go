@@ -23,7 +23,7 @@ func (t *Tier) CompactionWait(log *storage.Log, to int64, held func(int64) stora
 	}
 	var plan state.Plan
 	var end int64
-	t.o.Ledger.view(partitionOf(log), func(p *state.Partition) { plan, end = p.Next(s, time.Now().UnixMilli()), p.UncompactedTo(s, to) })
+	t.o.RemoteMetadata.view(partitionOf(log), func(p *state.Partition) { plan, end = p.Next(s, time.Now().UnixMilli()), p.UncompactedTo(s, to) })
 	switch {
 	case plan.Lead: // until then a former leader may add segments
 		return storage.WaitFor("the leader to record its epoch")

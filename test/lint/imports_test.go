@@ -20,6 +20,7 @@ var mayImport = map[string]string{
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign metadata policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
+	"admin/query":       "admin admin/rawlog record schema schema/serde",
 	"admin/rawlog":      "admin record",
 	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config metadata objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
 	"admin/schemas":     "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
@@ -52,7 +53,7 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
@@ -62,8 +63,8 @@ var mayImport = map[string]string{
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
-	"console":             "audit admin auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget",
+	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
 	"controller":          "audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
@@ -159,6 +160,7 @@ var mayImport = map[string]string{
 	"deploy/sandbox":     "test/testenv",
 	"test/bench":         "test/bench/rig test/bench/report test/testenv tools/docgen",
 	"test/bench/mirror":  "test/bench/rig test/testenv",
+	"test/bench/query":   "test/bench/rig test/testenv",
 	"test/bench/rig":     "test/testenv",
 	"test/bench/tables":  "test/bench/report test/bench/rig test/testenv",
 	"test/bench/zones":   "test/bench/rig test/testenv",

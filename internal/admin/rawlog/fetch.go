@@ -25,7 +25,10 @@ type Fetcher struct {
 	// first batch that is larger comes whole.
 	MaxBytes, PartitionBytes int32
 	MaxWait                  time.Duration // how long a leader may wait for records
+	MinBytes                 int32         // for which it waits
 	Timeout                  time.Duration // of the request to each leader; 0 leaves it to the client
+	// Rack lets a leader respond with a PreferredReadReplica instead of records.
+	Rack string
 }
 
 // A Response is the result of a fetch for one partition. Err is the error of the request or of the
@@ -41,26 +44,19 @@ var errNotInResponse = fmt.Errorf("the response lacks the partition: %w", kerr.R
 // Fetch reads partitions of a topic from the given offsets, and yields each of them once. It sends
 // one request to each leader, the next only after the caller has seen the previous response.
 func (f Fetcher) Fetch(ctx context.Context, topic kadm.TopicDetail, offsets map[int32]int64) iter.Seq2[int32, Response] {
-	byLeader := map[int32][]kmsg.FetchRequestTopicPartition{}
+	byLeader := map[int32][]Want{}
 	for partition, offset := range offsets {
 		leader := leaderOf(topic, partition)
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, f.PartitionBytes
-		byLeader[leader] = append(byLeader[leader], p)
+		byLeader[leader] = append(byLeader[leader], Want{topic.Topic, topic.ID, partition, offset, -1})
 	}
 	return func(yield func(int32, Response) bool) {
-		for leader, partitions := range byLeader {
+		for leader, wants := range byLeader {
 			// The lowest offsets come first, since the response may be full before the last.
-			slices.SortFunc(partitions, func(a, b kmsg.FetchRequestTopicPartition) int {
-				return cmp.Or(cmp.Compare(a.FetchOffset, b.FetchOffset), cmp.Compare(a.Partition, b.Partition))
+			slices.SortFunc(wants, func(a, b Want) int {
+				return cmp.Or(cmp.Compare(a.Offset, b.Offset), cmp.Compare(a.Partition, b.Partition))
 			})
-			responses, err := f.request(ctx, leader, kmsg.FetchRequestTopic{Topic: topic.Topic, TopicID: topic.ID, Partitions: partitions})
-			for _, p := range partitions {
-				resp, ok := responses[p.Partition]
-				if !ok {
-					resp.Err = cmp.Or(err, errNotInResponse)
-				}
-				if !yield(p.Partition, resp) {
+			for i, resp := range f.FetchFrom(ctx, leader, wants) {
+				if !yield(wants[i].Partition, resp) {
 					return
 				}
 			}
@@ -76,9 +72,46 @@ func leaderOf(topic kadm.TopicDetail, partition int32) int32 {
 	return -1
 }
 
-// request sends one request, and returns the responses by partition.
-func (f Fetcher) request(ctx context.Context, leader int32, topic kmsg.FetchRequestTopic) (map[int32]Response, error) {
-	if leader < 0 {
+// A Want is a partition in a request.
+type Want struct {
+	Topic       string
+	TopicID     kadm.TopicID
+	Partition   int32
+	Offset      int64
+	LeaderEpoch int32 // a broker at another epoch refuses; -1 for any
+}
+
+// FetchFrom sends one request to a broker, and returns a response for each of wants. The broker
+// serves them in their order, until the response is full.
+func (f Fetcher) FetchFrom(ctx context.Context, broker int32, wants []Want) []Response {
+	type key struct {
+		topic     string // responses have either the name or the id
+		id        kadm.TopicID
+		partition int32
+	}
+	got := map[key]Response{}
+	topics, err := f.request(ctx, broker, wants)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			got[key{t.Topic, t.TopicID, p.Partition}] = Response{p, kerr.ErrorForCode(p.ErrorCode)}
+		}
+	}
+	responses := make([]Response, len(wants))
+	for i, w := range wants {
+		resp, ok := got[key{id: w.TopicID, partition: w.Partition}]
+		if !ok {
+			resp, ok = got[key{topic: w.Topic, partition: w.Partition}]
+		}
+		if !ok {
+			resp.Err = cmp.Or(err, errNotInResponse)
+		}
+		responses[i] = resp
+	}
+	return responses
+}
+
+func (f Fetcher) request(ctx context.Context, broker int32, wants []Want) ([]kmsg.FetchResponseTopic, error) {
+	if broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
 	if f.Timeout > 0 {
@@ -87,23 +120,27 @@ func (f Fetcher) request(ctx context.Context, leader int32, topic kmsg.FetchRequ
 		defer cancel()
 	}
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.Topics = f.MaxBytes, []kmsg.FetchRequestTopic{topic}
+	req.MaxBytes, req.Rack = f.MaxBytes, f.Rack
+	index := map[string]int{} // in req.Topics
+	for _, w := range wants {
+		i, ok := index[w.Topic]
+		if !ok {
+			i, index[w.Topic] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.Topic, TopicID: w.TopicID})
+		}
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = w.Partition, w.Offset, w.LeaderEpoch, f.PartitionBytes
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+	}
 	if f.MaxWait > 0 {
-		req.MinBytes, req.MaxWaitMillis = 1, int32(min(f.MaxWait.Milliseconds(), math.MaxInt32))
+		req.MinBytes, req.MaxWaitMillis = max(f.MinBytes, 1), int32(min(f.MaxWait.Milliseconds(), math.MaxInt32))
 	}
 	if f.ReadCommitted {
 		req.IsolationLevel = 1
 	}
-	resp, err := req.RequestWith(ctx, f.Client.Broker(int(leader)))
+	resp, err := req.RequestWith(ctx, f.Client.Broker(int(broker)))
 	if err != nil {
 		return nil, err
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil || len(resp.Topics) == 0 {
-		return nil, err
-	}
-	responses := map[int32]Response{}
-	for _, p := range resp.Topics[0].Partitions {
-		responses[p.Partition] = Response{p, kerr.ErrorForCode(p.ErrorCode)}
-	}
-	return responses, nil
+	return resp.Topics, kerr.ErrorForCode(resp.ErrorCode)
 }

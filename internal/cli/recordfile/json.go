@@ -21,7 +21,7 @@ var recordFields = map[string]string{
 	"key_schema": "key_schema", "key_schema_id": "key_schema", "value_schema": "value_schema", "value_schema_id": "value_schema",
 	"key_error": "key_error", "payload_error": "value_error", "value_size": "value_size",
 	// These describe where the record was, and are ignored.
-	"offset": "offset", "leader_epoch": "leader_epoch", "tstype": "tstype", "broker": "broker",
+	"offset": "offset", "leader_epoch": "leader_epoch", "tstype": "tstype", "timestamp_ms": "timestamp_ms", "broker": "broker",
 }
 
 var headerFields = map[string]string{"name": "name", "key": "name", "value": "value", "value_base64": "value_base64"}

@@ -184,15 +184,20 @@ func TestStuck(t *testing.T) {
 	}
 }
 
-// TestBatch: a batch has the newest records that fit, and counts all.
+// TestBatch: a batch has the last records of each partition that fit, and counts all.
 func TestBatch(t *testing.T) {
 	var b Batch
 	for i := range 5000 {
-		b.add(&admin.Record{Offset: int64(i), Timestamp: time.UnixMilli(int64(i * 7 % 5000)), ValueBytes: make([]byte, 10_000)})
+		b.add(finding{record: &admin.Record{Partition: int32(i / 2500), Offset: int64(i % 2500), ValueBytes: make([]byte, 10_000)}})
 	}
 	b.trim()
-	if b.Found != 5000 || len(b.Records) != batchBytes/10_000 || !b.Records[0].Timestamp.Equal(time.UnixMilli(4999)) || !b.Records[len(b.Records)-1].Timestamp.Equal(time.UnixMilli(int64(5000-len(b.Records)))) {
-		t.Errorf("%d found, %d records from %v on", b.Found, len(b.Records), b.Records[0].Timestamp)
+	if b.Found != 5000 || len(b.Records) != batchBytes/10_000 {
+		t.Fatalf("%d found, %d records", b.Found, len(b.Records))
+	}
+	for i, r := range b.Records {
+		if want := int64(2500 - len(b.Records)/2 + i/2); r.Offset != want {
+			t.Fatalf("record %d has offset %d, want %d", i, r.Offset, want)
+		}
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 const (
@@ -16,7 +18,18 @@ const (
 	maxPositionPartitions = 100_000
 )
 
-// A Position has an offset for each partition.
+// A Place is where an earlier search or tail broke off. The zero value is none.
+type Place struct {
+	Position Position
+	TopicID  string // see [Batch]; empty if it is not known
+}
+
+// isInAnother reports whether the place is in an earlier topic of the same name.
+func (p Place) isInAnother(topic kadm.TopicDetail) bool {
+	return p.Position != nil && p.TopicID != "" && p.TopicID != topic.ID.String()
+}
+
+// A Position has an offset for each partition. It is -1 if the partition could not be read yet.
 type Position map[int32]int64
 
 // String returns a position as 0:12,1:7,2-99:0.

@@ -1,24 +1,24 @@
 package pages
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"slices"
+	"math"
+	"runtime/debug"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/query"
 	"ottla/internal/admin/rawlog"
 	"ottla/internal/auth"
+	"ottla/internal/base/quote"
 	"ottla/internal/record"
-	"ottla/internal/schema/serde"
 )
 
 const (
@@ -26,26 +26,28 @@ const (
 	// memory is taken. A single record may be larger.
 	batchRecords = 200
 	batchBytes   = 1 << 20
-	// fetchBytes is the most that is read at once from a broker, partitionBytes from a partition.
-	// A record that is larger comes nevertheless.
-	fetchBytes, partitionBytes = 1 << 20, 256 << 10
+	// fetchBytes is the most that is read at once from a broker. A record that is larger comes
+	// nevertheless.
+	fetchBytes = 1 << 20
 )
 
-// A Query says which records of a topic are wanted. Keys and values are compared as they are shown.
+// maxRecordBytes returns the memory of the largest record that the console decodes. Each of its 40
+// streams may hold a few copies of one.
+func maxRecordBytes() int {
+	limit := debug.SetMemoryLimit(-1)
+	if limit == math.MaxInt64 { // there is none
+		return 8 << 20
+	}
+	return int(min(max(limit/256, 2<<20), 128<<20))
+}
+
+// A Query says which records of a topic are wanted.
 type Query struct {
+	query.Query
 	Topic     string
-	Partition int32  // -1: all
-	Key       string // exactly; empty: any
-	Text      string // anywhere in the value, in upper or lower case; empty: any
-	Field     FieldFilter
+	Partition int32 // -1: all. It replaces Partitions
+	AsWritten bool  // no schema decodes the records
 }
-
-func (q *Query) matches(r *kgo.Record) bool {
-	return (q.Key == "" || string(r.Key) == q.Key) && (q.Text == "" || bytes.Contains(bytes.ToLower(r.Value), bytes.ToLower([]byte(q.Text)))) && q.Field.matches(r.Value)
-}
-
-// filters reports whether a record can fail to match.
-func (q *Query) filters() bool { return q.Key != "" || q.Text != "" || len(q.Field.path) > 0 }
 
 // A Batch is a part of the answer to a Query.
 type Batch struct {
@@ -64,55 +66,72 @@ type Batch struct {
 	Omitted   int64  `json:"omitted,omitempty" doc:"records that may match, and are too large for the node's memory"`
 	OmittedAt string `json:"omitted_at,omitempty" doc:"where the first of these is, in words"`
 
+	Unreadable   int64  `json:"unreadable,omitempty" doc:"records that match or may match, and could not be decoded or read"`
+	UnreadableAt string `json:"unreadable_at,omitempty" doc:"where the first of these is, and why, in words"`
+
+	Command   string `json:"command,omitempty" doc:"in the first batch, the command that prints the same records"`
+	TopicID   string `json:"topic_id" doc:"of the topic that the position is in"`
+	Recreated bool   `json:"recreated,omitempty" doc:"another topic has taken the name, so earlier batches are void"`
+	Notice    string `json:"notice,omitempty" doc:"that a log has lost records which a tail has read"`
+
 	// Next is where to go on if the connection breaks behind this batch.
 	Next Position `json:"-"`
 
 	size int // of the records, in bytes
 }
 
-// widen makes the times from Oldest to Newest include t.
-func (b *Batch) widen(t time.Time) {
-	if b.Oldest == nil || t.Before(*b.Oldest) {
-		b.Oldest = new(t.UTC())
+// widen makes the times from Oldest to Newest include one in ms since 1970.
+func (b *Batch) widen(ms int64) {
+	t := time.UnixMilli(ms).UTC()
+	if admin.IsDate(t) && (b.Oldest == nil || t.Before(*b.Oldest)) {
+		b.Oldest = &t
 	}
-	if b.Newest == nil || t.After(*b.Newest) {
-		b.Newest = new(t.UTC())
-	}
-}
-
-// omit counts a record that is too large to be sent.
-func (b *Batch) omit(r *admin.Record) {
-	if b.Omitted++; b.Omitted == 1 {
-		b.OmittedAt = fmt.Sprintf("offset %d of partition %d", r.Offset, r.Partition)
+	if admin.IsDate(t) && (b.Newest == nil || t.After(*b.Newest)) {
+		b.Newest = &t
 	}
 }
 
-// add adds a record that a tail has found.
-func (b *Batch) add(record *admin.Record) {
-	b.Found++
-	b.Records = append(b.Records, *record)
-	if b.size += sizeOf(record); len(b.Records) > 2*batchRecords || b.size > 2*batchBytes {
-		b.trim()
-	}
+// A finding is a match in memory of its own.
+type finding struct {
+	record    *admin.Record // nil if it cannot be shown
+	partition int32
+	offset    int64
+	tooLarge  bool
+	problem   string
+	others    int64 // see query.Match
 }
 
-// trim leaves the newest records for which a batch has room, and at least one.
-func (b *Batch) trim() {
-	slices.SortFunc(b.Records, func(x, y admin.Record) int { return y.Timestamp.Compare(x.Timestamp) })
-	b.size = 0
-	for i := range b.Records {
-		size := sizeOf(&b.Records[i])
-		if i == batchRecords || i > 0 && b.size+size > batchBytes {
-			b.Records = slices.Delete(b.Records, i, len(b.Records))
-			return
+func (r *reader) found(m *query.Match) finding {
+	f := finding{partition: m.Written.Partition, offset: m.Written.Offset, tooLarge: m.TooLarge, problem: m.Problem, others: m.Others}
+	if m.Readable != nil {
+		if f.record = new(m.Record()); sizeOf(f.record) > r.MaxRecordBytes {
+			f.record, f.tooLarge = nil, true
 		}
-		b.size += size
+	}
+	return f
+}
+
+// add adds a finding to a batch.
+func (b *Batch) add(f finding) {
+	if f.record != nil {
+		b.Found++
+		b.Records, b.size = append(b.Records, *f.record), b.size+sizeOf(f.record)
+	}
+	switch {
+	case f.tooLarge:
+		if b.Omitted++; b.OmittedAt == "" {
+			b.OmittedAt = fmt.Sprintf("offset %d of partition %d", f.offset, f.partition)
+		}
+	case f.problem != "":
+		if b.Unreadable += 1 + f.others; b.UnreadableAt == "" {
+			b.UnreadableAt = fmt.Sprintf("offset %d of partition %d: %s", f.offset, f.partition, f.problem)
+		}
 	}
 }
 
 // sizeOf returns about the bytes that a record takes in memory or as JSON, whichever is more.
 func sizeOf(r *admin.Record) int {
-	n := escapedSize(text(r.Key)) + len(r.KeyBytes) + escapedSize(text(r.Value)) + len(r.ValueBytes)
+	n := escapedSize(text(r.Key)) + len(r.KeyBytes) + len(r.KeyRaw) + escapedSize(text(r.Value)) + len(r.ValueBytes) + len(r.ValueRaw)
 	for _, h := range r.Headers {
 		n += record.HeaderMemory + escapedSize(h.Name) + escapedSize(text(h.Value)) + len(h.ValueBytes)
 	}
@@ -133,11 +152,9 @@ func escapedSize(s string) int {
 // A reader reads one topic. It is used by one goroutine.
 type reader struct {
 	*Pages
+	*query.Reader
 	query Query
 	topic kadm.TopicDetail
-	guard *schemaGuard
-
-	maxRecord int // see maxRecordBytes
 }
 
 // newReader returns a reader of the query's topic. The error is a [NotFoundError] if there is none.
@@ -150,7 +167,19 @@ func (p *Pages) newReader(ctx context.Context, q Query) (*reader, error) {
 
 // locate is newReader without the authorization.
 func (p *Pages) locate(ctx context.Context, q Query) (*reader, error) {
-	r := &reader{Pages: p, query: q, guard: p.newSchemaGuard(q.Topic), maxRecord: maxRecordBytes()}
+	if q.Partition >= 0 {
+		q.Partitions = []int32{q.Partition}
+	}
+	source := query.Source{MaxRecordBytes: maxRecordBytes(),
+		Fetcher: rawlog.Fetcher{Client: p.client, ReadCommitted: true, MaxBytes: fetchBytes, PartitionBytes: fetchBytes, Timeout: admin.Wait}}
+	if !q.AsWritten {
+		source.Decoder = p.newSchemaGuard(q.Topic).readable
+	}
+	records, err := query.NewReader(q.Query, source)
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{Pages: p, Reader: records, query: q}
 	if err := r.refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -170,44 +199,22 @@ func (r *reader) refresh(ctx context.Context) error {
 	if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 		return &NotFoundError{"topic", r.query.Topic}
 	}
+	if r.topic.ID != (kadm.TopicID{}) && r.topic.ID != t.ID {
+		return query.ErrRecreated
+	}
 	r.topic = t
 	return nil
 }
 
-// take adds a record to a batch if it matches.
-func (r *reader) take(ctx context.Context, b *Batch, record fetchedRecord) {
-	if r.query.filters() && !record.tooLarge { // else it need not be readable yet: few have room in the batch
-		if readable, _ := r.guard.readable(ctx, record.Record); !r.query.matches(readable) {
-			return
-		}
+// command returns the command that prints the records of the query, with further flags.
+func (r *reader) command(flags string) string {
+	flags = strings.TrimSpace(r.query.Flags() + flags + " --read-committed")
+	if r.query.AsWritten {
+		flags += " --decode never"
+	} else if !r.builtIn {
+		flags += ` --registry "$REGISTRY_URL"` // the URL may have a password
 	}
-	if shown := new(admin.RecordOf(record.Record, serde.Schemas{})); record.tooLarge || sizeOf(shown) > r.maxRecord {
-		b.omit(shown)
-	} else {
-		b.add(shown)
-	}
-}
-
-// finish leaves the newest records in a batch, and makes them readable. It then leaves out those
-// that have no room as text.
-func (r *reader) finish(ctx context.Context, b *Batch) {
-	b.trim()
-	b.size = 0
-	for i := range b.Records {
-		shown := &b.Records[i]
-		readable, by := r.guard.readable(ctx, shown.ToProduce())
-		shown.Key, shown.KeyBytes = admin.TextOrBytes(readable.Key)
-		shown.Value, shown.ValueBytes = admin.TextOrBytes(readable.Value)
-		shown.KeySchema, shown.ValueSchema = by.Key, by.Value
-		size := sizeOf(shown)
-		if size > r.maxRecord {
-			b.omit(shown)
-		}
-		if b.size += size; size > r.maxRecord || i > 0 && b.size > batchBytes {
-			b.Records = slices.Delete(b.Records, i, len(b.Records))
-			return
-		}
-	}
+	return quote.Command("ottla consume", flags, r.query.Topic)
 }
 
 // send sends a batch, if the visitor may still read the topic.
@@ -216,38 +223,4 @@ func (r *reader) send(b *Batch, to func(*Batch) error) error {
 		return err
 	}
 	return to(b)
-}
-
-// wants reports whether a partition is asked for.
-func (r *reader) wants(partition int32) bool {
-	return r.query.Partition < 0 || r.query.Partition == partition
-}
-
-// offsets returns an offset for each wanted partition whose leader answers.
-func (r *reader) offsets(ctx context.Context, list func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)) Position {
-	listed, _ := list(ctx, r.query.Topic) // those that are missing are told by who needs them
-	at := Position{}
-	listed.Each(func(o kadm.ListedOffset) {
-		if o.Err == nil && o.Partition >= 0 && r.wants(o.Partition) {
-			at[o.Partition] = o.Offset
-		}
-	})
-	return at
-}
-
-// fetch reads once from each of the partitions, at the offsets given, and does not wait for more.
-// It decompresses one partition at a time, so the caller must not retain the records of several.
-func (r *reader) fetch(ctx context.Context, at Position) iter.Seq2[int32, read] {
-	fetcher := rawlog.Fetcher{Client: r.client, ReadCommitted: true, MaxBytes: fetchBytes, PartitionBytes: partitionBytes, Timeout: admin.Wait}
-	return func(yield func(int32, read) bool) {
-		for partition, resp := range fetcher.Fetch(ctx, r.topic, at) {
-			got := read{next: at[partition], err: resp.Err}
-			if resp.Err == nil {
-				got = r.decode(&resp.FetchResponseTopicPartition, at[partition])
-			}
-			if !yield(partition, got) {
-				return
-			}
-		}
-	}
 }

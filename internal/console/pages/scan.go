@@ -2,18 +2,21 @@ package pages
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"ottla/internal/admin"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/admin/query"
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 )
 
 const (
 	// A scan reads a window of offsets at a time. The first is small, for a quick first page. It
 	// doubles until it holds windowRecords, which takes a wide window in a compacted partition.
-	firstWindow, maxWindow, windowRecords = 128, 1 << 20, 4000
+	// The batch at the edge of two windows is read twice, so a window has to hold many.
+	firstWindow, maxWindow, windowRecords = 128, 1 << 20, 50_000
 	// stepBytes is about what a step takes in memory beside the text of its record.
 	stepBytes = 256
 	// A partition that cannot be read is tried so often, with a pause: it may get another leader.
@@ -23,6 +26,7 @@ const (
 // A scan goes through one partition for a search, up or down. It is used by one goroutine.
 type scan struct {
 	*reader
+	pacer       *pacer
 	partition   int32
 	oldestFirst bool
 	// The offsets between at and goal are left. The higher of the two is not included.
@@ -38,11 +42,10 @@ type scan struct {
 
 // A scanStep passes records, of which only the last may match.
 type scanStep struct {
-	record  *admin.Record // nil if none matches
-	time    time.Time     // of the last record
-	read    int64         // number of records
-	at      int64         // of the scan, behind the step
-	omitted bool          // the record is too large, and has only its position and time
+	finding *finding  // nil if none matches
+	time    time.Time // of the last record
+	read    int64     // number of records
+	at      int64     // of the scan, behind the step
 }
 
 // left returns the number of offsets that are left.
@@ -78,9 +81,10 @@ type window struct {
 
 // A match is the nth record of a window, from 1.
 type match struct {
-	record  *admin.Record
-	n       int64
-	omitted bool // see scanStep
+	*finding
+	n    int64
+	time time.Time
+	size int // in memory
 }
 
 // read reads the next window into steps, and widens the times of b. It returns false if the
@@ -90,17 +94,17 @@ func (sc *scan) read(ctx context.Context, b *Batch) (readable bool, err error) {
 	if sc.oldestFirst {
 		w.low, w.high = sc.at, sc.at+min(sc.window, sc.left())
 	}
-	readable, err = sc.each(ctx, w.low, w.high, func(r fetchedRecord) bool {
-		b.widen(r.Timestamp)
-		sc.collect(ctx, w, r)
-		return !w.full || !sc.oldestFirst
-	})
-	if !readable {
+	sc.Tally = query.Tally{}
+	if readable, err = sc.fill(ctx, w); !readable {
 		return false, err
 	}
-	sc.begun = sc.begun || w.read > 0
+	if w.read = sc.Tally.Records; w.read > 0 {
+		sc.begun, w.first, w.last = true, time.UnixMilli(sc.Tally.First), time.UnixMilli(sc.Tally.Last)
+		b.widen(sc.Tally.Oldest)
+		b.widen(sc.Tally.Newest)
+	}
 	if w.size > sc.memory && !sc.putOff { // else each partition could hold a record of any size
-		sc.putOff, sc.reached = true, w.matches[0].record.Timestamp
+		sc.putOff, sc.reached = true, w.matches[0].time
 		return true, nil
 	}
 	if sc.putOff = false; sc.oldestFirst {
@@ -110,29 +114,20 @@ func (sc *scan) read(ctx context.Context, b *Batch) (readable bool, err error) {
 	}
 	if end := sc.steps[len(sc.steps)-1].at; w.full {
 		sc.window = max(end-sc.at, sc.at-end)
-	} else if w.read < windowRecords {
+	} else if w.read < windowRecords && w.size <= sc.memory/2 {
 		sc.window = min(2*sc.window, maxWindow)
 	}
 	return true, nil
 }
 
-// collect adds a record to a window. Of the matches it keeps those that are sent first, as far as
-// there is memory, and at least one.
-func (sc *scan) collect(ctx context.Context, w *window, r fetchedRecord) {
-	if w.read++; w.read == 1 {
-		w.first = r.Timestamp
+// collect adds a match to a window. It keeps those that are sent first, as far as there is memory,
+// and at least one.
+func (sc *scan) collect(w *window, found *query.Match) {
+	m := match{new(sc.found(found)), sc.Tally.Records, found.Written.Timestamp, stepBytes}
+	if m.record != nil {
+		m.size += sizeOf(m.record)
 	}
-	w.last = r.Timestamp
-	readable, by := sc.guard.readable(ctx, r.Record)
-	if !r.tooLarge && !sc.query.matches(readable) {
-		return
-	}
-	record := new(admin.RecordOf(readable, by))
-	omitted := r.tooLarge || sizeOf(record) > sc.maxRecord
-	if omitted {
-		record = &admin.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: record.Timestamp}
-	}
-	w.matches, w.size = append(w.matches, match{record, w.read, omitted}), w.size+sizeOf(record)+stepBytes
+	w.matches, w.size = append(w.matches, m), w.size+m.size
 	for w.size > sc.memory && len(w.matches) > 1 {
 		var dropped match
 		if last := len(w.matches) - 1; sc.oldestFirst {
@@ -140,7 +135,7 @@ func (sc *scan) collect(ctx context.Context, w *window, r fetchedRecord) {
 		} else {
 			dropped, w.matches[0], w.matches = w.matches[0], match{}, w.matches[1:]
 		}
-		w.full, w.size = true, w.size-sizeOf(dropped.record)-stepBytes
+		w.full, w.size = true, w.size-dropped.size
 	}
 }
 
@@ -148,53 +143,56 @@ func (sc *scan) collect(ctx context.Context, w *window, r fetchedRecord) {
 func (w *window) stepsUp() (steps []scanStep) {
 	passed := int64(0)
 	for _, m := range w.matches {
-		steps, passed = append(steps, scanStep{m.record, m.record.Timestamp, m.n - passed, m.record.Offset + 1, m.omitted}), m.n
+		steps, passed = append(steps, scanStep{m.finding, m.time, m.n - passed, m.offset + 1 + m.others}), m.n
 	}
 	if w.full {
 		return steps
 	}
-	return append(steps, scanStep{nil, w.last, w.read - passed, w.high, false})
+	return append(steps, scanStep{nil, w.last, w.read - passed, w.high})
 }
 
 // stepsDown is stepsUp from high to low.
 func (w *window) stepsDown() (steps []scanStep) {
 	left := w.read
 	for _, m := range slices.Backward(w.matches) {
-		steps, left = append(steps, scanStep{m.record, m.record.Timestamp, left - m.n + 1, m.record.Offset, m.omitted}), m.n-1
+		before := max(min(m.n-1, left), 0) // a corrupt batch is no record, and may have n = 0
+		steps, left = append(steps, scanStep{m.finding, m.time, left - before, m.offset}), before
 	}
 	if w.full {
 		return steps
 	}
-	return append(steps, scanStep{nil, w.first, left, w.low, false})
+	return append(steps, scanStep{nil, w.first, left, w.low})
 }
 
-// each calls visit for the committed records from offset low to before high, while it returns true.
-// It returns false if the partition cannot be read.
-func (sc *scan) each(ctx context.Context, low, high int64, visit func(fetchedRecord) bool) (readable bool, err error) {
-	for at, tries := low, 0; at < high; {
-		got := maps.Collect(sc.fetch(ctx, Position{sc.partition: at}))[sc.partition]
-		if got.err != nil || got.next == at {
-			if start := sc.offsets(ctx, sc.admin().ListStartOffsets)[sc.partition]; start > at { // retention was quicker
-				at = start
-				continue
-			}
-			if tries++; tries == scanTries {
-				return false, nil
-			}
-			if err := sleep.For(ctx, retryPause); err != nil {
-				return false, err
-			}
-			if err := sc.refresh(ctx); err != nil {
-				return false, err
-			}
+// fill collects the matches of a window. It returns false if the partition cannot be read.
+func (sc *scan) fill(ctx context.Context, w *window) (readable bool, err error) {
+	wantsMore := func() bool { return !w.full || !sc.oldestFirst }
+	for at, tries := w.low, 0; at < w.high && wantsMore(); {
+		next, _ := sc.Read(ctx, sc.topic, sc.partition, at, w.high, func(m *query.Match) bool { // the batch names a partition that keeps failing
+			sc.collect(w, m)
+			return wantsMore()
+		})
+		if err := sc.pacer.rest(ctx); err != nil {
+			return false, err
+		}
+		if next == at { // retention may have been quicker
+			now := sc.Ranges(ctx, kadm.TopicDetails{sc.query.Topic: sc.topic})
+			next = now[topicpartition.ByName{Topic: sc.query.Topic, Partition: sc.partition}].Start
+		}
+		if next > at {
+			at, tries = next, 0
 			continue
 		}
-		for _, r := range got.records {
-			if r.Offset >= high || !visit(r) {
-				return true, nil
-			}
+		if tries++; tries == scanTries {
+			return false, nil
 		}
-		at, tries = got.next, 0
+		if err := sleep.For(ctx, retryPause); err != nil {
+			return false, err
+		}
+		sc.pacer.resumed = time.Now()
+		if err := sc.refresh(ctx); err != nil {
+			return false, err
+		}
 	}
 	return true, nil
 }

@@ -3,19 +3,22 @@ package pages
 import (
 	"container/heap"
 	"context"
-	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
+	"ottla/internal/admin/query"
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/topicpartition"
 )
 
 const (
-	// searchPause is for how long a search pauses after it has read for as long: clients come
-	// first.
-	searchPause = 1.0
+	// searchFetchBytes is how much a search fetches at once. It is small, since the search holds a
+	// processor until it has compared that much.
+	searchFetchBytes = 256 << 10
 	// searchInterval is how long a search reads before it reports its progress.
 	searchInterval = 200 * time.Millisecond
 	// searchMemory is how many bytes of records all partitions of a search hold, until it is their
@@ -23,89 +26,84 @@ const (
 	searchMemory = 8 << 20
 )
 
-// A Range says which records a search reads, and in which order. The zero value is the whole topic,
-// newest first. A range ends at the last stable offsets of the moment when the search begins.
-type Range struct {
-	Since       time.Time // from the first record at or after it; zero: from the start
-	MinOffset   int64     // from this offset, in each partition
+// A Page says in which order a search sends its records, and how many. The zero value is all, the
+// newest first.
+type Page struct {
 	OldestFirst bool
 	Limit       int64 // the search ends when it has found so many; 0: no limit
-	// After is the position of a batch of an earlier search of this range, behind which to go on.
-	After Position
+	After       Place // of a batch of an earlier search for the same, behind which to go on
+	// ThenLive says that a tail will follow, so the search's command follows the topic too.
+	ThenLive bool
 }
 
-// Search sends the records of a range that match a query. Each partition's records come in the
-// order of their offsets, and the partitions are merged by time. It leaves out nothing but the
-// partitions that cannot be read, which the batches name. Search ends at the end of the range or
+// Search sends the records that match a query, up to the last stable offsets of the moment when it
+// begins. Each partition's records come in the order of their offsets, and the partitions are
+// merged by time. The batches name all that it leaves out. Search ends at the end of the range or
 // at its limit, with ctx, or with the first error of send.
-func (p *Pages) Search(ctx context.Context, q Query, in Range, send func(*Batch) error) error {
+func (p *Pages) Search(ctx context.Context, q Query, in Page, send func(*Batch) error) error {
 	r, err := p.newReader(ctx, q)
 	if err != nil {
 		return err
 	}
-	starts := r.admin().ListStartOffsets
-	if !in.Since.IsZero() {
-		starts = func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-			return r.admin().ListOffsetsAfterMilli(ctx, in.Since.UnixMilli(), topics...)
-		}
+	r.Fetcher.PartitionBytes = searchFetchBytes
+	first := &Batch{Command: r.command(" -e"), Recreated: in.After.isInAnother(r.topic)}
+	if first.Recreated {
+		in.After = Place{}
 	}
-	return newSearch(r, in, r.offsets(ctx, starts), r.offsets(ctx, r.admin().ListCommittedOffsets)).run(ctx, send)
+	if in.ThenLive {
+		live := *r
+		live.query.From = admin.StartRule{Kind: "end", N: -in.Limit}
+		first.Command = live.command("")
+	}
+	s := newSearch(r, in, r.Ranges(ctx, kadm.TopicDetails{q.Topic: r.topic}))
+	first.Ends = s.ends.String()
+	return s.run(ctx, first, send)
 }
 
-// Around sends the record at an offset, with two on each side.
-func (p *Pages) Around(ctx context.Context, topic string, partition int32, offset int64, send func(*Batch) error) error {
-	r, err := p.newReader(ctx, Query{Topic: topic, Partition: partition})
-	if err != nil {
-		return err
-	}
-	starts, ends := r.offsets(ctx, r.admin().ListStartOffsets), r.offsets(ctx, r.admin().ListCommittedOffsets)
-	end, ok := ends[partition]
-	if !ok {
-		return fmt.Errorf("partition %d of %s has no leader that responds", partition, topic)
-	}
-	ends[partition] = min(offset, end-3) + 3
-	return newSearch(r, Range{MinOffset: offset - 2}, starts, ends).run(ctx, send)
+// Around returns the query for the record at an offset, with two on each side.
+func Around(topic string, partition int32, offset int64) Query {
+	return Query{Topic: topic, Partition: partition,
+		Query: query.Query{From: admin.StartRule{Kind: "at", N: max(offset-2, 0)}, To: admin.StartRule{Kind: "at", N: min(offset, math.MaxInt64-3) + 3}}}
 }
 
 // A search merges the scans of a topic's partitions.
 type search struct {
 	*reader
-	in     Range
-	ends   Position // of the range
+	in     Page
+	ends   Position // of the ranges
 	at     Position // behind the last step of each partition
 	queue  scanQueue
 	silent []int32
 	found  int64
+	pacer  pacer
 	until  time.Time // of the last step
 }
 
-// newSearch returns a search between the offsets in starts and ends. A partition that lacks either
-// counts as silent.
-func newSearch(r *reader, in Range, starts, ends Position) *search {
-	s := &search{reader: r, in: in, ends: ends, at: Position{}, queue: scanQueue{oldestFirst: in.OldestFirst}}
+// newSearch returns a search of the ranges. A partition whose range is not known counts as silent.
+func newSearch(r *reader, in Page, ranges query.Ranges) *search {
+	s := &search{reader: r, in: in, ends: Position{}, at: Position{}, pacer: pacer{time.Now()}, queue: scanQueue{oldestFirst: in.OldestFirst}}
 	for _, p := range r.topic.Partitions.Sorted() {
-		start, started := starts[p.Partition]
-		end, ended := ends[p.Partition]
-		after, resumes := in.After[p.Partition]
+		rng, wanted := ranges[topicpartition.ByName{Topic: r.query.Topic, Partition: p.Partition}]
+		after, resumes := in.After.Position[p.Partition]
 		if resumes {
 			s.at[p.Partition] = after
 		}
-		switch {
-		case !r.wants(p.Partition):
-			continue
-		case !started || !ended:
-			s.silent = append(s.silent, p.Partition)
+		if !wanted {
 			continue
 		}
-		start = min(max(start, in.MinOffset), end)
-		sc := &scan{reader: r, partition: p.Partition, oldestFirst: in.OldestFirst, at: end, goal: start, window: firstWindow, memory: searchMemory / len(ends)}
+		if rng.Err != nil {
+			s.silent, s.ends[p.Partition] = append(s.silent, p.Partition), query.Latest
+			continue
+		}
+		start, end := min(rng.From, rng.To), rng.To
+		sc := &scan{reader: r, pacer: &s.pacer, partition: p.Partition, oldestFirst: in.OldestFirst, at: end, goal: start, window: firstWindow, memory: searchMemory / len(ranges)}
 		if in.OldestFirst {
 			sc.at, sc.goal = start, end
 		}
 		if resumes {
 			sc.at = min(max(after, start), end)
 		}
-		if s.at[p.Partition] = sc.at; sc.left() > 0 {
+		if s.at[p.Partition], s.ends[p.Partition] = sc.at, end; sc.left() > 0 {
 			s.queue.scans = append(s.queue.scans, sc)
 		}
 	}
@@ -113,10 +111,10 @@ func newSearch(r *reader, in Range, starts, ends Position) *search {
 	return s
 }
 
-func (s *search) run(ctx context.Context, send func(*Batch) error) error {
-	for b := (&Batch{Ends: s.ends.String()}); ; b = new(Batch) {
-		began := time.Now()
-		for !s.isDone() && time.Since(began) < searchInterval && len(b.Records) < batchRecords && b.size < batchBytes {
+// run sends the batches, beginning with b.
+func (s *search) run(ctx context.Context, b *Batch, send func(*Batch) error) error {
+	for ; ; b = new(Batch) {
+		for began := time.Now(); !s.isDone() && time.Since(began) < searchInterval && len(b.Records) < batchRecords && b.size < batchBytes; {
 			if err := s.advance(ctx, b); err != nil {
 				return err
 			}
@@ -125,7 +123,7 @@ func (s *search) run(ctx context.Context, send func(*Batch) error) error {
 		if err := s.send(b, send); err != nil || b.Done {
 			return err
 		}
-		if err := sleep.For(ctx, time.Duration(searchPause*float64(min(time.Since(began), time.Second)))); err != nil {
+		if err := s.pacer.rest(ctx); err != nil {
 			return err
 		}
 	}
@@ -161,24 +159,33 @@ func (s *search) add(b *Batch, st scanStep) {
 	if b.Read += st.read; st.read > 0 {
 		s.until = st.time
 	}
-	if st.omitted {
-		b.omit(st.record)
-	} else if st.record != nil {
-		s.found++
-		b.Found++
-		b.Records, b.size = append(b.Records, *st.record), b.size+sizeOf(st.record)
+	if st.finding != nil {
+		if b.add(*st.finding); st.finding.record != nil {
+			s.found++
+		}
 	}
 }
 
 // describe says in a batch how far the search has got.
 func (s *search) describe(b *Batch) {
-	b.Next, b.Silent, b.Done = s.at, s.silent, s.isDone()
+	b.Next, b.TopicID, b.Silent, b.Done = s.at, s.topic.ID.String(), s.silent, s.isDone()
 	for _, sc := range s.queue.scans {
 		b.Left += sc.left()
 	}
-	if b.Left > 0 && !s.until.IsZero() {
-		b.Until = new(s.until)
+	if b.Left > 0 && !s.until.IsZero() && admin.IsDate(s.until) {
+		b.Until = new(s.until.UTC())
 	}
+}
+
+// A pacer leaves half of the time to clients. A search rests after each fetch, so that it holds a
+// processor only briefly.
+type pacer struct{ resumed time.Time }
+
+// rest pauses for as long as the search has worked since the last pause.
+func (p *pacer) rest(ctx context.Context) error {
+	err := sleep.For(ctx, min(time.Since(p.resumed), time.Second))
+	p.resumed = time.Now()
+	return err
 }
 
 // A scanQueue is a heap of the scans that have more to read. The first has the next record.

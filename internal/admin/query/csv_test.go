@@ -1,4 +1,4 @@
-package console
+package query
 
 import (
 	"encoding/base64"
@@ -14,16 +14,13 @@ import (
 // still has the original text.
 func TestCSVSplitAtSemicolons(t *testing.T) {
 	for _, text := range []string{"note;=2+2;x", "a; +1;;@b", `a;"=1"`, "a\n=2", "a\r\n-2"} {
-		var out strings.Builder
-		if err := writeCSV(&out, []admin.Record{{Key: &text, Value: &text, Headers: []admin.RecordHeader{{Name: text}}}}); err != nil {
-			t.Fatal(err)
-		}
-		for cell := range strings.FieldsFuncSeq(out.String(), func(c rune) bool { return c == ';' || c == '\n' }) {
+		out := CSV{}.Row(&admin.Record{Key: &text, Value: &text, Headers: []admin.RecordHeader{{Name: text}}})
+		for cell := range strings.FieldsFuncSeq(out, func(c rune) bool { return c == ';' || c == '\n' }) {
 			if strings.IndexAny(strings.TrimLeft(cell, ` "`), "=+-@") == 0 {
 				t.Errorf("%q gives the cell %q", text, cell)
 			}
 		}
-		row, err := csv.NewReader(strings.NewReader(out.String())).Read()
+		row, err := csv.NewReader(strings.NewReader(out)).Read()
 		if err != nil {
 			t.Fatal(err)
 		}
