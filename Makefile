@@ -209,6 +209,10 @@ sign-in: ## by hand: sign-in at Keycloak, the guide's block on nginx, and groups
 bench-tables: build ## Iceberg tables: CPU time beside Apache's Connect sink, memory, freshness, and a producer's latency. PARTS="freshness cpu memory state latency" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/tables $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)
 
+.PHONY: bench-query
+bench-query: build ## searches in 3 million records beside kcat with jq or grep, produce --key-field, and a producer's latency beside a search; some minutes. QUICK=1 only checks that it works
+	go run ./test/bench/query $(if $(QUICK),-quick)
+
 .PHONY: bench-zones
 bench-zones: build ## the bytes that cross zones for each byte written, with and without rack-aware clients and zstd; under a minute
 	go run ./test/bench/zones
