@@ -403,7 +403,7 @@ func TestReplaysAtOnce(t *testing.T) {
 var withoutPlan = map[string]string{
 	"it changes nothing in a cluster": `acl check, acl list, audit, backup, balance history, balance plan, balance status, bench compare, bench cost, broker describe,
 		broker list, broker ready, cluster check, cluster features, cluster health, cluster status, cluster usage, config check, config get, config show,
-		debug bundle, export, generate alerts, generate dashboards, generate helm, generate systemd, group describe, group list, log dump, log quarantine list, log verify,
+		debug bundle, export, generate alerts, generate dashboards, generate helm, generate systemd, group describe, group list, group passed, log dump, log quarantine list, log verify,
 		mirror describe, mirror list, mirror verify, partition list, policy list, profile list, quorum status, quota list, schema check, schema diff, schema get, schema list,
 		table describe, table list, tier check, tier list, topic describe, topic list, txn describe, txn list, user list, version, POST /api/v1/topics/{name}/read`,
 	"it runs processes, or writes files, on this machine": `beside, cluster start, cluster stop, demo, profile create, profile use, secure init, serve`,
@@ -411,6 +411,7 @@ var withoutPlan = map[string]string{
 	"it is an ordinary client":                            `bench consume, bench e2e, bench produce, consume, produce`,
 	"it only adds or pauses": `balance pause, mirror create, mirror pause, mirrors/{name}/pause, quorum add, schema import, schema register, schema resume,
 		table create, table pause, topic copy, topic create`,
+	"it removes only what the topic's settings already let compaction remove":         `topic compact`,
 	"it sets a rule for later changes, and can be undone":                             `policy set, policy unset, schema config, schema mode`,
 	"a broker validates it; what follows from the source is known only to the mirror": `mirror update`,
 	"only the command line has it, with a preview and a question of its own": `balance run, broker drain, broker remove, cluster restart, cluster upgrade, group delete-offsets,
