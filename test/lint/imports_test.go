@@ -64,7 +64,7 @@ var mayImport = map[string]string{
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
 	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth clientconfig observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
 	"console/sso":         "auth auth/oidc config",
 	"controller":          "audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
