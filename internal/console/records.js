@@ -22,7 +22,7 @@ const consume = topic => job?.name === topic && job.command || 'ottla consume --
 
 // begin ends what went on before, and asks for what the address says.
 function begin(name) {
-  end();
+  endReading();
   const w = wanted(), instant = text => w.when === 'date' && text ? Math.max(0, Date.parse(text)) : null;
   const since = w.when > 0 ? Math.round(Date.now() - w.when * 1000) : instant(w.date) ?? 0, before = instant(w.until);
   job = { ...w, address: location.pathname + location.search, name, since, before, live: w.when === 'live', began: now(), last: '', topicID: '', ends: null, command: '',
@@ -94,7 +94,7 @@ async function* serverEvents(body) {
     for (const [id, data] of events.map(e => e.split('\n'))) yield { id: id.slice('id: '.length), data: data.slice('data: '.length) };
   }
 }
-function end() { job?.source?.abort(); job = null; }
+function endReading() { job?.source?.abort(); job = null; }
 
 // take does little, since a tail sends more records than are ever drawn.
 function take(j, batch) {
@@ -203,6 +203,7 @@ function otherFields(r, fields, text) {
 const fits = (r, fields) => fields.some(f => r.leaves?.get(f.name));
 
 // ---- the page ----
+window.recordsView = name => ({ title: name, path: topicPath(name), cli: consume(name), draw: records });
 function records(t, width) {
   if (job?.address !== location.pathname + location.search) begin(t.name);
   const j = job;
@@ -235,12 +236,6 @@ function queryForm(t, j) {
     when === 'offset' && [input('from', 'Offset', j.from || j.offset, '0', whole), input('to', 'Before offset', j.to, 'the end', whole)],
     when === 'date' && [input('date', 'Local time, from', local(j.since), null, picker), input('until', 'Local time, before', local(j.before), null, picker)],
     h('button.button', { 'data-key': 'search' }, 'Search'));
-}
-function input(name, label, value, placeholder, more) {
-  return h('label', { 'data-key': name }, h('span', label), h('input', { name, value, type: 'text', autocomplete: 'off', spellcheck: 'false', placeholder, ...more }));
-}
-function choice(name, label, options, chosen) {
-  return h('label', h('span', label), h('select', { name }, options.map(([value, text]) => h('option', { value, selected: value === chosen }, text))));
 }
 
 const isPartial = j => j.silent.length + j.omitted + j.unreadable > 0;
@@ -358,7 +353,7 @@ document.addEventListener('submit', e => {
   e.preventDefault();
   const q = new URLSearchParams([...new FormData(e.target)].filter(([name, v]) => v && !(name === 'when' && v === 'newest')));
   for (const name of ['date', 'until']) if (q.has(name)) q.set(name, new Date(q.get(name)).toISOString()); // a link means the same in every time zone
-  end();
+  endReading();
   go(`${location.pathname}?${q}`);
 });
 document.addEventListener('input', e => {
