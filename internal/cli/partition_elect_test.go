@@ -75,7 +75,7 @@ func TestElectLongestLog(t *testing.T) {
 	command(t, address, "", "partition", "move", "moving:0", "--to", "4,2,3", "--no-wait")
 	for _, b := range brokers[2:] {
 		testnode.Await(t, "each broker to know the reassignment", func() bool {
-			return strings.Contains(command(t, b.Addr(), "", "partition", "list", "moving"), "4,2,3,1")
+			return strings.Contains(command(t, b.Addr(), "", "partition", "list", "moving"), "4,1,2,3")
 		})
 	}
 	const preview = "moving-0: broker 3 has the best log; records from offset 2 on are lost"

@@ -48,7 +48,7 @@ func TestInvalidFiles(t *testing.T) {
 		{v + "mirrors: {m: {source: a, topics: a, sourceConfig: {sasl.jaas.config: hunter2}}}\n", "must not be in the file"},
 		{v + "mirrors: {m: {source: a, topics: a, sourceConfig: {ssl.key.pem: hunter2}}}\n", "must not be in the file"},
 		{v + "quotas: [{producer_byte_rate: 1}]\n", "needs a user"},
-		{v + "quotas: [{user: a, producer_byte_rate: '1,5M'}]\n", "write a number"},
+		{v + "quotas: [{user: a, producer_byte_rate: '1,5M'}]\n", "write bytes a second"},
 		{v + "acls: [{principal: a, operations: [raed], resourceType: topic, resource: a}]\n", "did you mean read?"},
 		{v + "acls: [{principal: a, operations: [read], resourceType: topic, resource: a, host: }]\n", "host needs a value"},
 		{v + "acls: [{principal: 'user:a', operations: [read], resourceType: topic, resource: a}]\n", `write "User:a"`},
