@@ -112,22 +112,22 @@ func (o *recordOutput) end(err error) error {
 }
 
 // csvRecords returns a function that prints the next row, and one that ends the file.
-func (a *app) csvRecords(format query.CSV) (print func(*query.Match) error, end func() error) {
+func (a *app) csvRecords(format query.CSV) (next func(*query.Match) error, end func() error) {
 	head := format.Head()
 	write := func(row string) error {
 		_, err := a.out.WriteString(head + row)
 		head = ""
 		return err
 	}
-	print = func(m *query.Match) error { return write(format.Row(new(admin.RecordOf(m.Readable, m.Schemas)))) }
-	return print, func() error { return write("") }
+	next = func(m *query.Match) error { return write(format.Row(new(admin.RecordOf(m.Readable, m.Schemas)))) }
+	return next, func() error { return write("") }
 }
 
 // jsonArray returns a function that prints the next element of a JSON array, on a line of its own,
 // and one that ends the array.
-func (a *app) jsonArray() (print func(value any) error, end func() error) {
+func (a *app) jsonArray() (next func(value any) error, end func() error) {
 	separator := "["
-	print = func(value any) error {
+	next = func(value any) error {
 		a.out.WriteString(separator)
 		separator = ","
 		return writeJSON(a.out, value, false)
@@ -139,5 +139,5 @@ func (a *app) jsonArray() (print func(value any) error, end func() error) {
 		_, err := a.out.WriteString("]\n")
 		return err
 	}
-	return print, end
+	return next, end
 }

@@ -48,11 +48,13 @@ type Options struct {
 	Hold func(ctx context.Context, starts map[share.Key]int64)
 }
 
-// The argument and the result of [Options.MeasureLogs].
 type (
+	// MeasureLogs is the argument of [Options.MeasureLogs].
 	MeasureLogs = group.MeasureLogs
-	LogRanges   = group.LogRanges
-	LogRange    = group.LogRange
+	// LogRanges is its result.
+	LogRanges = group.LogRanges
+	// LogRange is the part of one partition in that result.
+	LogRange = group.LogRange
 )
 
 // A TopicCreator creates topics with the rights of the session in ctx, and says how each has fared.

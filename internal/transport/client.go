@@ -106,13 +106,13 @@ func Dial(ctx context.Context, address string, options ClientOptions) (*Client, 
 	}
 	if options.Login != nil {
 		if err := c.logIn(ctx); err != nil {
-			c.Close()
+			_ = c.Close() // it cannot fail
 			return nil, &ConnectionError{address, fmt.Errorf("authenticate: %w", err)}
 		}
 	}
 	if options.Check != nil {
 		if err := options.Check(ctx, c, address); err != nil {
-			c.Close()
+			_ = c.Close()
 			if broken, ok := errors.AsType[*ConnectionError](err); ok {
 				return nil, broken
 			}

@@ -21,6 +21,7 @@ const propertyBlanks = " \t\f"
 // A Charset is the encoding of a properties file that has no byte order mark.
 type Charset int
 
+// The encodings that Kafka uses for properties.
 const (
 	Latin1 Charset = iota // ISO 8859-1, in which Java's Properties.load reads a stream
 	UTF8

@@ -99,8 +99,8 @@ func TestChangedPassword(t *testing.T) {
 
 	_, err := cluster.SetPassword(t.Context(), "vera", "second")
 	check(t, err)
-	tells(t, ctx, "h1", "Sign in")
-	lacks(t, ctx, "a secret order", "Live", "Signed in as")
+	tells(ctx, t, "h1", "Sign in")
+	lacks(ctx, t, "a secret order", "Live", "Signed in as")
 	inspect(t, ctx, "password-changed")
 	do(t, ctx, wideScreen, chromedp.Click(chromedp.CSS(`header nav a[href="/schemas"]`)), waitUntil("other page", `location.pathname === '/schemas'`),
 		chromedp.Evaluate[chromedp.Void](`history.back()`), waitUntil("link", `document.querySelector('main a.button').href.endsWith('records')`))
@@ -119,7 +119,7 @@ func TestBackAfterSigningOut(t *testing.T) {
 	do(t, ctx, wideScreen, chromedp.Navigate(b.ConsoleURL()+"/topics/shop.orders/records"), waitFor("a secret order"),
 		chromedp.Evaluate[chromedp.Void](`void acts.signOut()`), waitUntil("sign-in page", `location.pathname === '/' && !window.refresh && document.querySelector('h1') !== null`),
 		chromedp.Evaluate[chromedp.Void](`history.back()`), waitUntil("earlier page", `location.pathname.endsWith('/records')`), waitFor("You have signed out."))
-	lacks(t, ctx, "a secret order", "failed")
+	lacks(ctx, t, "a secret order", "failed")
 	prompt.answer("vera", "first") // the browser has forgotten the password that was refused
 	// chromedp finds no element in a page that the browser has restored.
 	do(t, ctx, tabTo("Sign in"), enter, waitFor("a secret order"))
@@ -140,20 +140,20 @@ func TestPermissionTakenAway(t *testing.T) {
 	do(t, ctx, wideScreen, chromedp.Navigate(b.ConsoleURL()+"/topics/shop.orders/records?when=all"), waitFor("a secret order"), waitFor("JSON Lines"))
 
 	check(t, cluster.DeleteACLs(t.Context(), read))
-	tells(t, ctx, "main", "You may not see these records.")
-	lacks(t, ctx, "a secret order", "JSON Lines")
+	tells(ctx, t, "main", "You may not see these records.")
+	lacks(ctx, t, "a secret order", "JSON Lines")
 	do(t, ctx, waitFor("Write a record"))
 	inspect(t, ctx, "read-taken-away")
 	grant(read)
 	do(t, ctx, wideScreen, waitFor("a secret order"))
 	check(t, cluster.DeleteACLs(t.Context(), append(read, write...)))
-	tells(t, ctx, "main", "You may not see this.")
-	lacks(t, ctx, "a secret order")
+	tells(ctx, t, "main", "You may not see this.")
+	lacks(ctx, t, "a secret order")
 
 	do(t, ctx, chromedp.Click(chromedp.CSS(`header nav a[href="/"]`)), waitFor("Running"))
 	check(t, cluster.DeleteACLs(t.Context(), overview))
-	tells(t, ctx, "main", "needs the permission DESCRIBE on the cluster")
+	tells(ctx, t, "main", "needs the permission DESCRIBE on the cluster")
 	do(t, ctx, waitUntil("hidden health", `$('health').hidden`))
-	lacks(t, ctx, "Running", "ealthy")
+	lacks(ctx, t, "Running", "ealthy")
 	prompt.expect(t, 1)
 }

@@ -47,7 +47,7 @@ func TestMoveProgressAndEnd(t *testing.T) {
 	}
 	const ended = `[...document.querySelectorAll('td[data-title^="Brokers"]')].map(e => e.textContent).join(' → ')`
 	do(t, ctx, chromedp.Navigate(brokers[0].ConsoleURL()+"/topics/orders"), loaded)
-	lacks(t, ctx, "Reassignments")
+	lacks(ctx, t, "Reassignments")
 	move(admin.ReassignOptions{NoWait: true, Throttle: 200_000}, 1, 2, 3)
 	do(t, ctx, waitUntil("a part of the records", `/^1?[1-9] of 20 offsets/.test(document.querySelector('td[data-title=Copied] p')?.textContent)`))
 	picture(t, ctx, "move-copying")
@@ -59,11 +59,11 @@ func TestMoveProgressAndEnd(t *testing.T) {
 	check(t, brokers[2].Close())
 	move(begin, 3, 2)
 	do(t, ctx, waitFor("Reassignments in progress"), waitForIn(`td[data-title=Copied]`, "waiting for broker 3"))
-	lacks(t, ctx, "have ended")
+	lacks(ctx, t, "have ended")
 	inspect(t, ctx, "move-progress")
 	move(begin)
 	do(t, ctx, wideScreen, waitFor("Reassignments that have ended"), waitUntil("replicas as before", `!`+ended+`.includes('3')`))
-	lacks(t, ctx, "in progress")
+	lacks(ctx, t, "in progress")
 	inspect(t, ctx, "move-ended")
 }
 

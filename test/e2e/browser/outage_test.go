@@ -30,7 +30,7 @@ import (
 var wideScreen = chromedp.EmulateViewport(1280, 900)
 
 // tells fails unless a part of the page has a text within ten seconds.
-func tells(t *testing.T, ctx context.Context, selector, text string) {
+func tells(ctx context.Context, t *testing.T, selector, text string) {
 	t.Helper()
 	began := time.Now()
 	do(t, ctx, waitForIn(selector, text))
@@ -40,7 +40,7 @@ func tells(t *testing.T, ctx context.Context, selector, text string) {
 }
 
 // lacks fails if the page has one of the texts.
-func lacks(t *testing.T, ctx context.Context, texts ...string) {
+func lacks(ctx context.Context, t *testing.T, texts ...string) {
 	t.Helper()
 	page, err := chromedp.Run(ctx, chromedp.Evaluate[string](`document.body.textContent`))
 	check(t, err)
@@ -58,14 +58,14 @@ func TestLostNode(t *testing.T) {
 	ctx := browse(t, node.Console)
 	do(t, ctx, wideScreen, waitFor("Nothing is wrong."), waitFor("Running"))
 	node.freeze(t)
-	tells(t, ctx, "main", "This node does not respond.")
-	lacks(t, ctx, "ealthy", "Nothing is wrong", "Running")
+	tells(ctx, t, "main", "This node does not respond.")
+	lacks(ctx, t, "ealthy", "Nothing is wrong", "Running")
 	inspect(t, ctx, "lost-node")
 	node.thaw(t)
 	do(t, ctx, wideScreen, waitFor("Running"), waitForIn("#health", "Healthy"), chromedp.Click(chromedp.CSS(`header nav a[href="/audit"]`)), waitFor("You see the changes"))
 	check(t, node.Kill())
-	tells(t, ctx, "main", "This node does not respond.")
-	lacks(t, ctx, "ealthy", "You see the changes")
+	tells(ctx, t, "main", "This node does not respond.")
+	lacks(ctx, t, "ealthy", "You see the changes")
 }
 
 // A faultyProxy passes requests on to a console, except at the paths that have a fault.
@@ -116,22 +116,22 @@ func TestSlowAndFailedResponses(t *testing.T) {
 			hang(w, r)
 		}
 	})
-	tells(t, ctx, "#outdated", "This page is out of date")
-	lacks(t, ctx, "does not respond")
+	tells(ctx, t, "#outdated", "This page is out of date")
+	lacks(ctx, t, "does not respond")
 	do(t, ctx, current)
 	expect(ctx, t, `document.activeElement.value`, "ord")
 
 	proxy.at("/topics", badGateway)
 	proxy.at("/cluster", badGateway)
-	tells(t, ctx, "#outdated", "This page is out of date")
-	tells(t, ctx, "#health", "Health unknown")
+	tells(ctx, t, "#outdated", "This page is out of date")
+	tells(ctx, t, "#health", "Health unknown")
 	inspect(t, ctx, "outdated")
 
 	proxy.at("/topics", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"error":"no broker is in service"}`, http.StatusServiceUnavailable)
 	})
-	tells(t, ctx, "main", "No broker is in service.")
-	lacks(t, ctx, "orders", "out of date")
+	tells(ctx, t, "main", "No broker is in service.")
+	lacks(ctx, t, "orders", "out of date")
 
 	// A response that takes longer than a page may be old still arrives.
 	proxy.faults.Clear()
@@ -146,7 +146,7 @@ func TestSlowAndFailedResponses(t *testing.T) {
 	proxy.at("/topics", hang)
 	do(t, ctx, chromedp.Click(chromedp.CSS(`header nav a[href="/groups"]`)), waitUntil("forgotten topics", `!facts.has('/topics')`),
 		chromedp.Click(chromedp.CSS(`header nav a[href="/topics"]`)), waitFor("Loading…"))
-	lacks(t, ctx, "orders")
+	lacks(ctx, t, "orders")
 }
 
 // TestRestartBehindNginx: a signed-in user's page tells of the restart, and goes on after it
@@ -174,13 +174,13 @@ func TestRestartBehindNginx(t *testing.T) {
 	do(t, ctx, wideScreen, chromedp.Navigate(url+"/topics"), waitFor("1 topic"))
 
 	check(t, stop())
-	tells(t, ctx, "main", "This node does not respond.")
+	tells(ctx, t, "main", "This node does not respond.")
 	expect(ctx, t, `fetch('/livez').then(r => String(r.status))`, "502")
-	lacks(t, ctx, "orders", "Healthy")
+	lacks(ctx, t, "orders", "Healthy")
 	b, _ = run()
 	_, err = kadm.NewClient(connect(t, b.Addr())).CreateTopic(t.Context(), 1, 1, nil, "returns")
 	check(t, err)
-	tells(t, ctx, "main", "2 topics")
+	tells(ctx, t, "main", "2 topics")
 	prompt.expect(t, 1)
 }
 
@@ -201,13 +201,13 @@ func TestOutsideRegistryFails(t *testing.T) {
 
 	outside.freeze(t)
 	do(t, ctx, waitFor("The request failed."), waitForIn("main .lead", "registry"))
-	lacks(t, ctx, "The registry has", "does not respond.")
+	lacks(ctx, t, "The registry has", "does not respond.")
 	picture(t, ctx, "outside-registry-frozen")
 	outside.thaw(t)
 	do(t, ctx, waitFor("The registry has 1 subject."), chromedp.Navigate(b.ConsoleURL()+"/topics/orders"), waitForIn("table.subjects", "orders-value"))
 
 	check(t, outside.Kill())
-	tells(t, ctx, "main", "Its schemas are unknown")
+	tells(ctx, t, "main", "Its schemas are unknown")
 	expect(ctx, t, `String(document.querySelector('table.subjects'))`, "null")
 	do(t, ctx, waitFor("Every replica is in sync."))
 	inspect(t, ctx, "outside-registry-gone")
@@ -228,7 +228,7 @@ func TestMirrorSourceAndPromotion(t *testing.T) {
 	do(t, ctx, wideScreen, waitFor("The mirror keeps up with its source."), waitForIn(`td[data-title="End offset"]`, "3"))
 
 	source.freeze(t)
-	tells(t, ctx, "main .answer", "behind its source")
+	tells(ctx, t, "main .answer", "behind its source")
 	picture(t, ctx, "mirror-source-frozen")
 	source.thaw(t)
 	do(t, ctx, waitFor("The mirror keeps up with its source."))
@@ -237,7 +237,7 @@ func TestMirrorSourceAndPromotion(t *testing.T) {
 	check(t, err)
 	_, err = client.Promote(t.Context(), plan, func(mirrors.Progress) {})
 	check(t, err)
-	tells(t, ctx, "main", "The mirror has stopped, and its topics are writable.")
+	tells(ctx, t, "main", "The mirror has stopped, and its topics are writable.")
 	do(t, ctx, waitFor("Promoted since"))
 	expect(ctx, t, `String(document.querySelectorAll('[data-do=change]').length)`, "0")
 	inspect(t, ctx, "mirror-promoted")
