@@ -5,6 +5,8 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -177,8 +179,11 @@ func TestFormationConfiguredDifferently(t *testing.T) {
 			starting.Go(func() { errs[i] = n.start(ctx) })
 		}
 		starting.Wait()
-		if err := errs[1]; err == nil || !strings.Contains(err.Error(), "controller 1 is configured with the controllers 1, 2, 3, this one with 1, 2") {
-			t.Errorf("the start of node 2 ended with %v", err)
+		// The first node that notices stops. The others may then wait for it until the deadline.
+		if text := fmt.Sprint(errs); slices.Contains(errs, nil) ||
+			!strings.Contains(text, "controller 1 is configured with the controllers 1, 2, 3, this one with 1, 2") &&
+				!strings.Contains(text, "controller 2 is configured with the controllers 1, 2, this one with 1, 2, 3") {
+			t.Errorf("the starts ended with %s", text)
 		}
 		for _, n := range w.nodes {
 			if id := n.clusterOf(); id != "" {
