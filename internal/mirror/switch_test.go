@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"ottla/internal/protocol/records"
 	"ottla/internal/transport/memnet"
 	"ottla/test/testenv"
+	"ottla/test/testenv/disguise"
 )
 
 // expectObstacle fails the test unless a switch was refused with these words.
@@ -282,15 +284,23 @@ func TestSwitchNamesOlderRecords(t *testing.T) {
 	})
 }
 
-// TestSourceEndsInGap: compaction has removed the source's last records, so no fetch reaches its
-// end.
+// TestSourceEndsInGap: compaction has removed the source's last records. ottla keeps the header of
+// their batch. Kafka before 4.0 does not, so no fetch reaches its end.
 func TestSourceEndsInGap(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
+	t.Run("header", func(t *testing.T) { testSourceEndsInGap(t, 2) })
+	t.Run("no header", func(t *testing.T) { testSourceEndsInGap(t, 1) })
+}
+
+// testSourceEndsInGap has a source that ends at offset 2, and whose batches end at batchesEnd.
+func testSourceEndsInGap(t *testing.T, batchesEnd int64) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New()
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // for an edit that still delays a response
+		network, cut := memnet.New(), editFetches(func(f fetched) { f.endAt(batchesEnd) })()
 		a := startCluster(t, network, "a", map[string]string{"log.dirs": "/d1,/d2", "log.cleaner.backoff.ms": "1000"})
-		b := startCluster(t, network, "b", nil)
+		b := startClusterWith(t, network, "b", nil, func(conn net.Conn) net.Conn { return disguise.Edited(conn, cut) })
 		a.createTopic("t", 1, "max.message.bytes", "20000000")
 		a.write("t", 0, "a")
 		// Compaction removes a record without a key and a producer. A move to another directory
@@ -308,7 +318,9 @@ func TestSourceEndsInGap(t *testing.T) {
 		a.commit("g", "t", 0, 2)
 
 		b.mirror(a, "t")
-		b.await("the gap", func(m mirrors.Mirror) bool { return m.Lag == 1 && m.Partitions[0].End == 1 })
+		b.await("the gap", func(m mirrors.Mirror) bool {
+			return len(m.Partitions) == 1 && m.Partitions[0].End == batchesEnd && m.Lag == 2-batchesEnd
+		})
 		b.awaitCopy(a, "t")
 		if v, err := b.mirrors.Verify(t.Context(), "m", nil, nil); err != nil || v.Verdict != mirrors.Equal {
 			t.Errorf("verify: %+v, %v", v, err)
