@@ -171,12 +171,22 @@ func (s surface) addAPIFields(console *packages.Package) {
 						s.addJSONFields("json "+path+" request $", p.Type(), nil)
 					}
 					for r := range method.Results().Variables() {
-						s.addJSONFields("json "+path+" response $", r.Type(), nil)
+						s.addJSONFields("json "+path+" response $", responseOf(console, r.Type()), nil)
 					}
 				}
 			}
 		}
 	}
+}
+
+// responseOf returns the type that the console sends for a result. A plan is sent as a Change.
+func responseOf(console *packages.Package, result types.Type) types.Type {
+	if !strings.HasPrefix(result.String(), "*ottla/internal/admin.Plan[") {
+		return result
+	}
+	imports := console.Types.Imports()
+	pages := slices.IndexFunc(imports, func(p *types.Package) bool { return p.Name() == "pages" })
+	return imports[pages].Scope().Lookup("Change").Type()
 }
 
 // addJSONFields adds the fields of a type that have a json tag, and those within them.
