@@ -11,11 +11,13 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -169,6 +171,27 @@ func Fields(v any) map[string]string {
 	return fields
 }
 
+// BriefChanges is how many changes of an entry a table shows, unless it is wide.
+const BriefChanges = 3
+
+// ChangesText says key=value for a value that is new, and key: old → new for any other. It counts
+// the changes beyond limit.
+func (e *Entry) ChangesText(limit int) string {
+	changes := e.Changes[:min(len(e.Changes), limit)]
+	var parts []string
+	for _, c := range changes {
+		if c.Old == nil && c.New != nil {
+			parts = append(parts, c.Name+"="+*c.New)
+		} else {
+			parts = append(parts, fmt.Sprintf("%s: %s → %s", c.Name, *cmp.Or(c.Old, new("none")), *cmp.Or(c.New, new("none"))))
+		}
+	}
+	if rest := len(e.Changes) - len(changes) + e.Omitted; rest > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", rest))
+	}
+	return strings.Join(parts, ", ")
+}
+
 // Limits of an entry, in bytes.
 const (
 	maxTextBytes    = 1024
@@ -180,16 +203,16 @@ const (
 // So no text of a user can begin a line in a log or a terminal.
 func (e Entry) Sanitized() Entry {
 	for _, text := range []*string{&e.Principal, &e.Address, &e.ClientID, &e.Via, &e.Action, &e.Resource, &e.Topic} {
-		*text = sanitize(*text)
+		*text = Sanitize(*text)
 	}
 	all, bytes := e.Changes, 0
 	e.Changes = nil
 	for i, c := range all {
-		c.Name = sanitize(c.Name)
+		c.Name = Sanitize(c.Name)
 		bytes += changeOverhead + len(c.Name)
 		for _, value := range []**string{&c.Old, &c.New} {
 			if *value != nil {
-				*value = new(sanitize(**value))
+				*value = new(Sanitize(**value))
 				bytes += len(**value)
 			}
 		}
@@ -202,8 +225,9 @@ func (e Entry) Sanitized() Entry {
 	return e
 }
 
-// sanitize truncates twice, since escapes make a text longer.
-func sanitize(text string) string {
+// Sanitize returns a text of bounded size without control characters. It truncates twice, since
+// escapes make a text longer.
+func Sanitize(text string) string {
 	return truncate(quote.Text(truncate(text, maxTextBytes)), maxTextBytes)
 }
 

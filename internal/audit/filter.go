@@ -28,8 +28,8 @@ type Filter struct {
 
 // Sanitized returns the filter with its names as [Entry.Sanitized] writes them.
 func (f Filter) Sanitized() Filter {
-	f.User, f.Resource, f.Topic = sanitize(f.User), sanitize(f.Resource), sanitize(f.Topic)
-	f.Action, f.Search = sanitize(f.Action), sanitize(f.Search)
+	f.User, f.Resource, f.Topic = Sanitize(f.User), Sanitize(f.Resource), Sanitize(f.Topic)
+	f.Action, f.Search = Sanitize(f.Action), Sanitize(f.Search)
 	return f
 }
 
@@ -39,11 +39,12 @@ func (f *Filter) Matches(e *Entry) bool {
 		!e.Time.Before(f.Since) && (f.Until.IsZero() || e.Time.Before(f.Until)) &&
 		(f.Action == "" || strings.EqualFold(f.Action, e.Action)) &&
 		(f.Search == "" || strings.Contains(strings.ToLower(e.Resource), strings.ToLower(f.Search))) &&
-		matches(f.Resource, e.Resource) && matches(f.Topic, e.Topic) &&
-		(matches(f.User, e.Principal) || matches(f.User, strings.TrimPrefix(e.Principal, auth.UserType+":")))
+		MatchesName(f.Resource, e.Resource) && MatchesName(f.Topic, e.Topic) &&
+		(MatchesName(f.User, e.Principal) || MatchesName(f.User, strings.TrimPrefix(e.Principal, auth.UserType+":")))
 }
 
-func matches(pattern, name string) bool {
+// MatchesName reports whether a pattern is empty, the name, or a prefix of it and an asterisk.
+func MatchesName(pattern, name string) bool {
 	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
 		return strings.HasPrefix(name, prefix)
 	}

@@ -32,6 +32,7 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		protocol.CallSchemaRegistryKey: true, // package rest authorizes what it carries
 		protocol.DescribeTablesKey:     true, // like ListTransactions
 		protocol.DescribeAuditKey:      true, // likewise
+		protocol.DescribeEventsKey:     true, // likewise
 		// Every user may see its own rules and load.
 		protocol.DescribeRulesKey: true, protocol.DescribeUsageKey: true,
 		// Every client may push its own metrics (KIP-714).

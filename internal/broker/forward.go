@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/audit/trail"
 	"ottla/internal/controller/client"
 	"ottla/internal/errcode"
 	"ottla/internal/host/security"
@@ -24,11 +25,15 @@ type Forwarder struct {
 	Authorizer    *security.Authorizer
 	FollowsApache func() bool   // reports whether the active controller is Apache Kafka's
 	Voter         *quorum.Voter // of this node's own controller; nil if it has none
+	Events        *trail.Events
 	Logger        *slog.Logger
 }
 
 // Forward returns the active controller's answer to a client's request.
 func (f *Forwarder) Forward(ctx context.Context, req kmsg.Request) kmsg.Response {
+	if req, ok := req.(*protocol.DescribeEventsRequest); ok {
+		return f.describeEvents(ctx, req)
+	}
 	// Apache Kafka's controller logs an error with a stack trace for an API that it does not know.
 	if req.Key() == protocol.DescribeBalanceKey && f.FollowsApache() || req.Key() == protocol.DescribeAuditKey && f.lacksAuditTrail() {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code)

@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -92,10 +92,11 @@ func (f auditFlags) parse(now time.Time) (_ audit.Filter, err error) {
 	return f.filter, err
 }
 
-// briefChanges is how many changes of an entry the table shows, unless it is wide.
-const briefChanges = 3
-
 func auditListing(wide bool) listing[audit.Entry] {
+	changes := audit.BriefChanges
+	if wide {
+		changes = math.MaxInt
+	}
 	return listing[audit.Entry]{
 		columns: []column[audit.Entry]{
 			{title: "TIME", cell: func(e audit.Entry) string { return e.Time.Local().Format(time.DateTime) }},
@@ -110,29 +111,9 @@ func auditListing(wide bool) listing[audit.Entry] {
 				return e.Action
 			}},
 			{title: "RESOURCE", cell: func(e audit.Entry) string { return strings.TrimSpace(string(e.Type) + " " + e.Resource) }},
-			{title: "CHANGES", cell: func(e audit.Entry) string { return orDash(changesText(e, wide)) }},
+			{title: "CHANGES", cell: func(e audit.Entry) string { return orDash(e.ChangesText(changes)) }},
 		},
 		name:  func(e audit.Entry) string { return e.Resource },
 		empty: "no entry that you may see matches",
 	}
-}
-
-// changesText says key=value for a value that is new, and key: old → new for any other.
-func changesText(e audit.Entry, all bool) string {
-	changes := e.Changes
-	if !all {
-		changes = changes[:min(len(changes), briefChanges)]
-	}
-	var parts []string
-	for _, c := range changes {
-		if c.Old == nil && c.New != nil {
-			parts = append(parts, c.Name+"="+*c.New)
-		} else {
-			parts = append(parts, fmt.Sprintf("%s: %s → %s", c.Name, *cmp.Or(c.Old, new("none")), *cmp.Or(c.New, new("none"))))
-		}
-	}
-	if rest := len(e.Changes) - len(changes) + e.Omitted; rest > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", rest))
-	}
-	return strings.Join(parts, ", ")
 }

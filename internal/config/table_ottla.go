@@ -93,6 +93,10 @@ var ottlaKeys = []Key{
 	{Name: "ottla.disk.reserve.bytes", Type: Long, Default: to("-1"), Rule: atLeast(-1), Mode: ClusterWide, State: Honoured,
 		Doc: "Free space reserved on the disk of each log directory, in bytes. Produced records cannot use it, so that metadata and offsets can still " +
 			"be written and topics deleted; -1 is 1% of the disk, at most 1 GiB."},
+	{Name: "ottla.events.max.bytes", Type: Long, Default: to("4194304"), Rule: atLeast(262144), State: Honoured,
+		Doc: "Space for this node's copy of the cluster's events, in bytes. Half of it is for the events of groups. Beyond it the oldest are dropped."},
+	{Name: "ottla.events.retention.ms", Type: Long, Default: to("604800000"), Rule: atLeast(60000), State: Honoured,
+		Doc: "How long this node keeps the cluster's events, if they fit into ottla.events.max.bytes."},
 	{Name: "ottla.frame.timeout.ms", Type: Int, Default: to("10000"), Rule: atLeast(1), State: Honoured,
 		Doc: "Time without any data after which a connection is closed during the TLS handshake or authentication, in milliseconds. " +
 			"If it is set, it also applies to a partly received request, which otherwise has connections.max.idle.ms."},

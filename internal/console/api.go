@@ -22,6 +22,7 @@ func api(node Node, cluster *pages.Source, running *streams, clusterName string)
 		"topics/{name}/schemas":       answerFor(a, (*pages.Pages).TopicSubjects),
 		"topics/{name}/audit":         answerFor(a, (*pages.Pages).TopicAudit),
 		"audit":                       auditPage(a),
+		"events":                      eventsPage(a),
 		"topics/{name}/sample":        answerFor(a, (*pages.Pages).Sample),
 		"schemas":                     subjects(a),
 		"schemas/subject":             subject(a),

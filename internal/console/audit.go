@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -26,14 +27,23 @@ func auditPage(a *asked) http.Handler {
 			refuse(w, http.StatusBadRequest, fmt.Errorf("resource_type must be one of %v", audit.Types))
 			return
 		}
-		for name, to := range map[string]*time.Time{"since": &f.Since, "until": &f.Until} {
-			if text := q.Get(name); text != "" && to.UnmarshalText([]byte(text)) != nil {
-				refuse(w, http.StatusBadRequest, fmt.Errorf("%s must be a time such as 2026-01-02T15:04:05Z", name))
-				return
-			}
+		var err error
+		if f.Since, f.Until, err = parseSpan(q); err != nil {
+			refuse(w, http.StatusBadRequest, err)
+			return
 		}
 		answer(a, func(p *pages.Pages, ctx context.Context) (pages.Audit, error) { return p.Audit(ctx, f) }).ServeHTTP(w, r)
 	})
+}
+
+// parseSpan returns the parameters since and until. One that is missing is zero.
+func parseSpan(q url.Values) (since, until time.Time, _ error) {
+	for name, to := range map[string]*time.Time{"since": &since, "until": &until} {
+		if text := q.Get(name); text != "" && to.UnmarshalText([]byte(text)) != nil {
+			return since, until, fmt.Errorf("%s must be a time such as 2026-01-02T15:04:05Z", name)
+		}
+	}
+	return since, until, nil
 }
 
 // personOf returns the user of a request, for the audit trail.

@@ -160,3 +160,9 @@ func OttlaSupport(features []FeatureRange) protocol.OttlaVersion {
 	}
 	return 0
 }
+
+// KeepsEvents reports whether the features of a registration are those of a node that has the APIs
+// of events.
+func KeepsEvents(features []FeatureRange) bool {
+	return OttlaSupport(features) >= protocol.OttlaVersionLatest
+}

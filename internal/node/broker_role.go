@@ -46,7 +46,7 @@ func newBrokerRole(n *Node) *brokerRole {
 	b.lifecycle = lifecycle.New(lifecycle.Options{
 		View: n.view, Dirs: n.dirs, Monitor: b.Symptoms, Readiness: b.Reach.Readiness, Controllers: n.controllers, Contact: n.contact, Logger: n.logger,
 	})
-	b.forwarder = &broker.Forwarder{View: n.view, Controllers: n.controllers, Authorizer: n.authorizer, FollowsApache: b.lifecycle.FollowsApache, Voter: n.voter(), Logger: n.logger}
+	b.forwarder = &broker.Forwarder{View: n.view, Controllers: n.controllers, Authorizer: n.authorizer, FollowsApache: b.lifecycle.FollowsApache, Voter: n.voter(), Events: n.events, Logger: n.logger}
 	b.isr, b.placed = report.NewISRChanges(b.reportOptions()), report.NewPlacements(b.reportOptions())
 	b.Load = report.NewLoad(b.reportOptions(), n.listeners.Server)
 	b.ProducerIDs = lifecycle.NewProducerIDs(b.lifecycle)

@@ -87,6 +87,7 @@ type Node struct {
 	authorizer    *security.Authorizer
 	consoleUsers  *security.ConsoleUsers
 	trail         *trail.Trail
+	events        *trail.Events
 	quotas        *quota.Meters
 	local         *localapi.Handlers
 	peers         *network.Peers
@@ -139,6 +140,10 @@ func newNode(o Options) *Node {
 	n.trail = trail.New(trail.Options{
 		NodeID: v.NodeID, MaxBytes: c.Long("ottla.audit.max.bytes"), Authorize: n.authorizer.Allows, Lines: loggers.AuditTrail(), Logger: n.logger,
 	})
+	n.events = trail.NewEvents(trail.EventsOptions{
+		NodeID: v.NodeID, MaxBytes: c.Long("ottla.events.max.bytes"), Retention: c.Duration("ottla.events.retention.ms"), Changes: n.trail,
+		Lines: loggers.Named("events"), Logger: n.logger,
+	})
 	n.local = localapi.New(v, n.authorizer, n.certs, loggers, n.Audit())
 
 	connections := network.Options{View: v, Certificates: n.certs, Authenticator: n.authenticator, Listen: o.Listen, Dial: o.Dial}
@@ -156,7 +161,7 @@ func newNode(o Options) *Node {
 	})
 	if c.IsController() {
 		n.controller = server.New(server.Options{
-			View: v, Authorizer: n.authorizer, Local: n.local, Quotas: n.quotas, Peers: n.peers, Loggers: loggers, Audit: n.trail,
+			View: v, Authorizer: n.authorizer, Local: n.local, Quotas: n.quotas, Peers: n.peers, Loggers: loggers, Audit: n.trail, Events: n.events,
 			DescribeFormation: n.bootstrap.DescribeFormation, OnFailure: n.tasks.fail,
 		})
 	}

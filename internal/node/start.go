@@ -25,6 +25,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.joinCluster,
 		n.openMetadataLog,
 		n.openAuditTrail,
+		n.openEvents,
 		n.startController,
 		n.reportStatus,
 		n.startServices,

@@ -49,6 +49,8 @@ const (
 	DescribeRulesKey
 	WriteHoldsKey
 	CompactRecordsKey
+	ReportEventsKey
+	DescribeEventsKey
 	endOfOwnKeys
 )
 

@@ -39,6 +39,8 @@ var ownAPIs = map[int16]ownAPI{
 	DescribeRulesKey:      ownRequest[DescribeRulesRequest](),
 	WriteHoldsKey:         ownRequest[WriteHoldsRequest](),
 	CompactRecordsKey:     ownRequest[CompactRecordsRequest](),
+	ReportEventsKey:       ownRequest[ReportEventsRequest](),
+	DescribeEventsKey:     ownRequest[DescribeEventsRequest](),
 }
 
 // Key implements [kmsg.Request].
@@ -836,3 +838,51 @@ func (m *CompactRecordsResponse) AppendTo(dst []byte) []byte { return appendOwn(
 
 // ReadFrom implements [kmsg.Response].
 func (m *CompactRecordsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*ReportEventsRequest) Key() int16 { return ReportEventsKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*ReportEventsRequest) ResponseKind() kmsg.Response { return new(ReportEventsResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *ReportEventsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *ReportEventsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*ReportEventsResponse) Key() int16 { return ReportEventsKey }
+
+// RequestKind implements [kmsg.Response].
+func (*ReportEventsResponse) RequestKind() kmsg.Request { return new(ReportEventsRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *ReportEventsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *ReportEventsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*DescribeEventsRequest) Key() int16 { return DescribeEventsKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*DescribeEventsRequest) ResponseKind() kmsg.Response { return new(DescribeEventsResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *DescribeEventsRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *DescribeEventsRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*DescribeEventsResponse) Key() int16 { return DescribeEventsKey }
+
+// RequestKind implements [kmsg.Response].
+func (*DescribeEventsResponse) RequestKind() kmsg.Request { return new(DescribeEventsRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *DescribeEventsResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *DescribeEventsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

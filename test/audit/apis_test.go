@@ -32,7 +32,7 @@ var notAudited = map[string]string{
 		"ConsumerGroupHeartbeat ShareGroupHeartbeat ShareFetch ShareAcknowledge StreamsGroupHeartbeat StreamsGroupTopologyDescriptionUpdate " +
 		"GetTelemetrySubscriptions PushTelemetry",
 	"between nodes": "Vote RaftMessage FetchSnapshot BrokerRegistration BrokerHeartbeat ControllerRegistration AlterPartition AllocateProducerIds " +
-		"AssignReplicasToDirs ReportLoad ReportLogEnds ReportAudit WriteHolds FetchSchemas InitializeShareGroupState ReadShareGroupState WriteShareGroupState " +
+		"AssignReplicasToDirs ReportLoad ReportLogEnds ReportAudit ReportEvents WriteHolds FetchSchemas InitializeShareGroupState ReadShareGroupState WriteShareGroupState " +
 		"DeleteShareGroupState ReadShareGroupStateSummary",
 	"carries or causes a change that is recorded elsewhere": "Envelope EndSession WriteTable AlterSchemas SyncMirror ReportMirror",
 }

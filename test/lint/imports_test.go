@@ -13,7 +13,7 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin":             "audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
 	"admin/debugbundle": "admin admin/mirrors config",
@@ -27,12 +27,13 @@ var mayImport = map[string]string{
 	"admin/tables":      "admin protocol",
 	"admin/topiccopy":   "admin admin/rawlog admin/schemas config config/foreign protocol schema",
 	"audit":             "auth",
-	"audit/trail":       "audit auth",
+	"audit/timeline":    "audit auth",
+	"audit/trail":       "audit audit/timeline auth",
 	"auth/acl":          "auth",
 	"auth/sasl":         "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
+	"broker": "audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
@@ -53,7 +54,7 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
@@ -63,10 +64,10 @@ var mayImport = map[string]string{
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
-	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget",
-	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake",
+	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget audit/timeline",
+	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake audit/timeline",
 	"console/sso":         "auth auth/oidc config",
-	"controller":          "audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
+	"controller":          "audit/timeline audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth errcode protocol protocol/records quorum transport",
 	"controller/server": "audit audit/trail auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
@@ -84,7 +85,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
@@ -92,13 +93,13 @@ var mayImport = map[string]string{
 		"schema/registry/state schema/validate storage transport broker/tablehost table broker/holds coordinator/share protocol/handshake",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
-	"host/localapi": "audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
+	"host/localapi": "audit/timeline audit/trail audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
 	"host/logdirs": "capacity config host/view storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",

@@ -555,14 +555,14 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "the audit trail is sent to no other controller", file: "internal/node/audit.go",
-		old:    "&& metadata.RunsOttla(c.Features) {",
-		new:    "&& metadata.RunsOttla(nil) {",
+		old:    "&& p.hasAPI(c.Features) {",
+		new:    "&& p.hasAPI(nil) {",
 		script: "audit-trail-outlasts-disks.txt",
 	},
 	{
-		name: "the file of the audit trail is not read", file: "internal/audit/trail/trail.go",
-		old:    "t.add(items...); first == 1",
-		new:    "t.add(items[:0]...); first == 1",
+		name: "the file of the audit trail is not read", file: "internal/audit/trail/set.go",
+		old:    "s.add(items...); first == 1",
+		new:    "s.add(items[:0]...); first == 1",
 		script: "audit-trail-outlasts-disks.txt",
 	},
 	{

@@ -8,10 +8,6 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// FileName is the name of the trail's file, beside the metadata log. Apache Kafka and earlier
-// releases ignore it.
-const FileName = "ottla-audit"
-
 // A file is the copy of a store on disk. It is open only during a call.
 type file struct {
 	fs   vfs.FS
@@ -26,12 +22,12 @@ type file struct {
 }
 
 // read returns the items of the file's intact lines, and the number of the corrupt ones.
-func (f *file) read() (items []*item, corrupt int, err error) {
+func (f *file) read(parse parser) (items []*item, corrupt int, err error) {
 	lines, err := vfs.ReadFile(f.fs, f.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, err
 	}
-	items, corrupt = decode(lines)
+	items, corrupt = decode(lines, parse)
 	f.isRead, f.isAppendable, f.size = true, corrupt == 0 && bytes.HasSuffix(lines, []byte("\n")), int64(len(lines))
 	return items, corrupt, nil
 }

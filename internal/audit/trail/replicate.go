@@ -23,7 +23,7 @@ type Controller struct {
 type Peers interface {
 	// Watch returns them, and a channel that is closed when they may have changed.
 	Watch() ([]Controller, <-chan struct{})
-	// Send passes lines to [Trail.Receive] of a controller.
+	// Send passes lines to the method Receive of a controller.
 	Send(ctx context.Context, to Controller, lines []byte) error
 }
 
@@ -36,7 +36,7 @@ const (
 	reportAfter = time.Minute
 )
 
-// A link sends entries to one controller. Trail.mu guards its last two fields.
+// A link sends entries to one controller. set.mu guards its last two fields.
 type link struct {
 	stop         context.CancelFunc
 	err          error // of the last request
@@ -44,9 +44,9 @@ type link struct {
 }
 
 // Receive adds the entries that another node has sent. It fails if any is corrupt.
-func (t *Trail) Receive(lines []byte) error {
-	items, corrupt := decode(lines)
-	if t.add(items...); corrupt > 0 {
+func (s *set) Receive(lines []byte) error {
+	items, corrupt := decode(lines, s.parse)
+	if s.add(items...); corrupt > 0 {
 		return fmt.Errorf("%d entries are corrupt", corrupt)
 	}
 	return nil
@@ -54,27 +54,27 @@ func (t *Trail) Receive(lines []byte) error {
 
 // Replicate sends all entries to each of the peers, until ctx ends. Those that came from other
 // nodes are included, so an entry spreads although its own node is gone.
-func (t *Trail) Replicate(ctx context.Context, peers Peers) error {
+func (s *set) Replicate(ctx context.Context, peers Peers) error {
 	var senders sync.WaitGroup
 	defer senders.Wait()
 	for {
 		controllers, changed := peers.Watch()
-		t.mu.Lock()
-		for to, l := range t.mu.links {
+		s.mu.Lock()
+		for to, l := range s.mu.links {
 			if !slices.Contains(controllers, to) {
 				l.stop()
-				delete(t.mu.links, to)
+				delete(s.mu.links, to)
 			}
 		}
 		for _, to := range controllers {
-			if t.mu.links[to] == nil {
+			if s.mu.links[to] == nil {
 				ctx, stop := context.WithCancel(ctx)
 				l := &link{stop: stop}
-				t.mu.links[to] = l
-				senders.Go(func() { t.send(ctx, peers, to, l) })
+				s.mu.links[to] = l
+				senders.Go(func() { s.send(ctx, peers, to, l) })
 			}
 		}
-		t.mu.Unlock()
+		s.mu.Unlock()
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -84,9 +84,9 @@ func (t *Trail) Replicate(ctx context.Context, peers Peers) error {
 }
 
 // send sends each entry to a controller once, until ctx ends. It sends nothing while idle.
-func (t *Trail) send(ctx context.Context, peers Peers, to Controller, l *link) {
+func (s *set) send(ctx context.Context, peers Peers, to Controller, l *link) {
 	for sent, backoff := int64(0), minBackoff; ctx.Err() == nil; {
-		items, next, grown := t.after(sent, batchBytes)
+		items, next, grown := s.after(sent, batchBytes)
 		if len(items) == 0 {
 			select {
 			case <-grown:
@@ -97,7 +97,7 @@ func (t *Trail) send(ctx context.Context, peers Peers, to Controller, l *link) {
 		attempt, cancel := context.WithTimeout(ctx, sendTimeout)
 		err := peers.Send(attempt, to, encode(items))
 		cancel()
-		if t.noteSent(l, err); err == nil {
+		if s.noteSent(l, err); err == nil {
 			sent, backoff = next, minBackoff
 			continue
 		}
@@ -106,9 +106,9 @@ func (t *Trail) send(ctx context.Context, peers Peers, to Controller, l *link) {
 	}
 }
 
-func (t *Trail) noteSent(l *link, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (s *set) noteSent(l *link, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if l.err == nil {
 		l.failingSince = time.Now()
 	}
@@ -117,9 +117,9 @@ func (t *Trail) noteSent(l *link, err error) {
 
 // sendingErrLocked returns an error if all links have failed for some time. One that works is
 // enough, since its controller passes the entries on.
-func (t *Trail) sendingErrLocked() (err error) {
+func (s *set) sendingErrLocked() (err error) {
 	var named int32 // the controller in err
-	for to, l := range t.mu.links {
+	for to, l := range s.mu.links {
 		if l.err == nil || time.Since(l.failingSince) < reportAfter {
 			return nil
 		}

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-
-	"ottla/internal/audit"
+	"time"
 )
 
 // An item is an entry in a store. Only evicted ever changes.
 type item struct {
-	audit.Entry
-	bytes   int64 // of its line
-	seq     int64 // counts the items of the store in the order of their arrival, from 1
+	value   any // is encoded as the entry's JSON
+	time    time.Time
+	node    int32
+	pool    int    // its index in the store
+	owner   string // whose share of the pool it uses
+	bytes   int64  // of its line
+	seq     int64  // counts the items of the store in the order of their arrival, from 1
 	evicted bool
 }
 
@@ -22,30 +25,28 @@ type id struct {
 	node     int32
 }
 
-func (it *item) id() id { return id{it.Time.UnixNano(), it.Node} }
+func (it *item) id() id { return id{it.time.UnixNano(), it.node} }
 
 // byAge orders items from the oldest to the newest.
-func byAge(a, b *item) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) }
+func byAge(a, b *item) int { return cmp.Or(a.time.Compare(b.time), cmp.Compare(a.node, b.node)) }
 
 // A store is a set of entries of bounded size. Adding is idempotent, so nodes can send each other
 // their entries in any order, and any number of times. It is not safe for concurrent use.
 type store struct {
-	// Each kind of entry has its own space, so that no number of sign-ins evicts a change.
-	changes, signIns, refusals pool
+	pools []pool // no item evicts one of another pool
 
 	ids     map[id]bool // of the items that are not evicted
 	arrived []*item     // ordered by seq; at most half of them are evicted
 	lastSeq int64
 }
 
-// signInDivisor says how much less space sign-ins have than changes. Refusals have the same.
-const signInDivisor = 16
-
-func newStore(changeBytes int64) *store {
-	return &store{
-		changes: pool{limit: changeBytes}, signIns: pool{limit: changeBytes / signInDivisor}, refusals: pool{limit: changeBytes / signInDivisor},
-		ids: map[id]bool{},
+// newStore returns a store with a pool for each limit, which is in bytes.
+func newStore(limits ...int64) *store {
+	s := &store{ids: map[id]bool{}}
+	for _, limit := range limits {
+		s.pools = append(s.pools, pool{limit: limit})
 	}
+	return s
 }
 
 // add adds an item unless the store has its entry, and evicts others as needed.
@@ -56,17 +57,28 @@ func (s *store) add(it *item) {
 	s.lastSeq++
 	it.seq = s.lastSeq
 	s.ids[it.id()], s.arrived = true, append(s.arrived, it)
-	p := &s.signIns
-	if it.IsChange() {
-		p = &s.changes
-	} else if it.Action == audit.Refused {
-		p = &s.refusals
-	}
+	p := &s.pools[it.pool]
 	for p.add(it); p.bytes > p.limit; {
-		gone := p.evict()
-		gone.evicted = true
-		delete(s.ids, gone.id())
+		s.forget(p.evict())
 	}
+}
+
+// expire evicts the items from before a time.
+func (s *store) expire(before time.Time) {
+	for i := range s.pools {
+		p := &s.pools[i]
+		for _, sh := range p.shares {
+			for len(sh.items) > 0 && sh.items[0].time.Before(before) {
+				s.forget(p.removeOldest(sh))
+			}
+		}
+	}
+}
+
+// forget removes an item that has left its pool.
+func (s *store) forget(it *item) {
+	it.evicted = true
+	delete(s.ids, it.id())
 	if len(s.arrived) > 2*len(s.ids) {
 		s.arrived = slices.DeleteFunc(s.arrived, func(it *item) bool { return it.evicted })
 	}
@@ -88,23 +100,23 @@ func (s *store) after(seq, maxBytes int64) (items []*item, next int64) {
 	return items, s.lastSeq
 }
 
-// matching returns the items that a filter selects, in no order.
-func (s *store) matching(f *audit.Filter) (items []*item) {
+// matching returns the items that pass a test, in no order.
+func (s *store) matching(passes func(*item) bool) (items []*item) {
 	for _, it := range s.arrived {
-		if !it.evicted && f.Matches(&it.Entry) {
+		if !it.evicted && passes(it) {
 			items = append(items, it)
 		}
 	}
 	return items
 }
 
-// A pool has the items of one kind, by principal.
+// A pool has the items of one kind, by owner.
 type pool struct {
 	limit, bytes int64
 	shares       map[string]*share
 }
 
-// A share has the items of one principal, the oldest first. It is never empty.
+// A share has the items of one owner, the oldest first. It is never empty.
 type share struct {
 	items []*item
 	bytes int64
@@ -114,10 +126,10 @@ func (p *pool) add(it *item) {
 	if p.shares == nil {
 		p.shares = map[string]*share{}
 	}
-	sh := p.shares[it.Principal]
+	sh := p.shares[it.owner]
 	if sh == nil {
 		sh = new(share)
-		p.shares[it.Principal] = sh
+		p.shares[it.owner] = sh
 	}
 	at, _ := slices.BinarySearchFunc(sh.items, it, byAge)
 	sh.items = slices.Insert(sh.items, at, it)
@@ -126,7 +138,7 @@ func (p *pool) add(it *item) {
 }
 
 // evict removes and returns the oldest item, but spares the shares that have less than half the
-// median. So a few busy principals cannot push all changes of the others out, and principals that
+// median. So a few busy owners cannot push all entries of the others out, and owners that
 // are about equally busy lose theirs by age. The spared shares have less than half of the pool.
 func (p *pool) evict() *item {
 	var from *share
@@ -136,12 +148,16 @@ func (p *pool) evict() *item {
 			from = sh
 		}
 	}
+	return p.removeOldest(from)
+}
+
+func (p *pool) removeOldest(from *share) *item {
 	it := from.items[0]
 	from.items[0], from.items = nil, from.items[1:]
 	from.bytes -= it.bytes
 	p.bytes -= it.bytes
 	if len(from.items) == 0 {
-		delete(p.shares, it.Principal)
+		delete(p.shares, it.owner)
 	}
 	return it
 }

@@ -14,7 +14,9 @@ import (
 func changeAt(second int, principal string, bytes int64) *item {
 	e := audit.New(audit.Delete, audit.Topic, "t")
 	e.Time, e.Principal = time.Unix(int64(second), 0), principal
-	return &item{Entry: e, bytes: bytes}
+	it := itemOfEntry(&e)
+	it.bytes = bytes
+	return it
 }
 
 func TestSeveralFloodsEvictOnlyTheirOwn(t *testing.T) {
@@ -26,7 +28,7 @@ func TestSeveralFloodsEvictOnlyTheirOwn(t *testing.T) {
 		for i := 20; i < 5000; i++ {
 			s.add(changeAt(i, fmt.Sprint("eve", i%flooders), 100))
 		}
-		if sh := s.changes.shares["vera"]; sh == nil || len(sh.items) != 20 {
+		if sh := s.pools[changes].shares["vera"]; sh == nil || len(sh.items) != 20 {
 			t.Errorf("%d principals have evicted changes of another", flooders)
 		}
 	}
@@ -41,7 +43,7 @@ func TestFormerPrincipalsLeaveRoom(t *testing.T) {
 	for i := 1000; i < 2000; i++ {
 		s.add(changeAt(i, "deploy", 100))
 	}
-	if got := s.changes.shares["deploy"].bytes; got < 50_000 {
+	if got := s.pools[changes].shares["deploy"].bytes; got < 50_000 {
 		t.Errorf("the newest changes have %d bytes", got)
 	}
 }
@@ -60,7 +62,7 @@ func TestFullStoresSettle(t *testing.T) {
 		send := func(from, to int) (items []*item) {
 			items, sent[from][to] = stores[from].after(sent[from][to], math.MaxInt64)
 			for _, it := range items {
-				stores[to].add(&item{Entry: it.Entry, bytes: it.bytes})
+				stores[to].add(new(*it))
 			}
 			return items
 		}

@@ -14,12 +14,12 @@ import (
 	"ottla/internal/quorum"
 )
 
-// reportAudit takes entries of the audit trail from another node.
-func (s *Server) reportAudit(req *protocol.ReportAuditRequest) *protocol.ReportAuditResponse {
-	if s.o.Audit.Receive(req.Lines) != nil {
-		return &protocol.ReportAuditResponse{ErrorCode: kerr.CorruptMessage.Code}
+// codeOfLines returns the error code for the entries or events that another node has sent.
+func codeOfLines(err error) int16 {
+	if err != nil {
+		return kerr.CorruptMessage.Code
 	}
-	return new(protocol.ReportAuditResponse)
+	return 0
 }
 
 // describeAudit returns the entries that the client may see. Every controller has them.

@@ -88,10 +88,14 @@ func (s *Server) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 		return s.reportLoad(req), nil
 	case *protocol.DescribeBalanceRequest:
 		return s.describeBalance(req), nil
+	case *protocol.ReportEventsRequest:
+		return &protocol.ReportEventsResponse{ErrorCode: codeOfLines(s.o.Events.Receive(req.Lines))}, nil
 	case *protocol.ReportAuditRequest:
-		return s.reportAudit(req), nil
+		return &protocol.ReportAuditResponse{ErrorCode: codeOfLines(s.o.Audit.Receive(req.Lines))}, nil
 	case *protocol.DescribeAuditRequest:
 		return s.describeAudit(ctx, req), nil
+	case *protocol.DescribeEventsRequest:
+		return localapi.DescribeEvents(ctx, s.o.Events, s.authorizer, req), nil
 	case *kmsg.EnvelopeRequest:
 		return s.envelope(ctx, req), nil
 	}
@@ -165,6 +169,8 @@ func (s *Server) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 		return s.describeBalance(req), nil
 	case *protocol.DescribeAuditRequest:
 		return s.describeAudit(ctx, req), nil
+	case *protocol.DescribeEventsRequest:
+		return localapi.DescribeEvents(ctx, s.o.Events, s.authorizer, req), nil
 	}
 	if !controller.Handles(req.Key()) {
 		return protocol.ErrorAnswer(req, kerr.UnsupportedVersion.Code), nil

@@ -37,6 +37,7 @@ type Options struct {
 	Peers      *network.Peers
 	Loggers    *logging.Loggers
 	Audit      *trail.Trail
+	Events     *trail.Events
 	// DescribeFormation responds to new controllers. voter is nil until Start has been called.
 	DescribeFormation func(req *protocol.DescribeFormationRequest, voter *quorum.Voter) *protocol.DescribeFormationResponse
 	// OnFailure is called when the controller cannot continue.

@@ -16,7 +16,7 @@ const Audit = "kafka.authorizer.logger"
 
 // Names has all the loggers of a node in order: one for each package that logs, the audit log
 // and root.
-var Names = []string{"balancer", "broker", "console", "controller", "coordinator", Audit, "mirror", "quorum", "registry", "replica", Root, "storage", "table", "tiered", "transport"}
+var Names = []string{"balancer", "broker", "console", "controller", "coordinator", "events", Audit, "mirror", "quorum", "registry", "replica", Root, "storage", "table", "tiered", "transport"}
 
 // A logLevel is a level with its name in Kafka (LogLevelConfig).
 type logLevel struct {

@@ -67,6 +67,28 @@ func (a *Authorizer) decideByACLs(ctx context.Context, op auth.Operation, resour
 	return false
 }
 
+// AllowsAll reports whether the client may do op to every resource of a type, existing or not. It
+// logs no denial.
+func (a *Authorizer) AllowsAll(ctx context.Context, op auth.Operation, resource auth.ResourceType) bool {
+	// Names that match the same ACLs get the same decision. So it is enough to try a name that
+	// matches only wildcards, each literal name, and an otherwise unknown name with each prefix.
+	const unknown = "\x00"
+	ctx = auth.Quietly(ctx)
+	if !a.Allows(ctx, op, resource, unknown) {
+		return false
+	}
+	for entry := range a.view.Image().ACLs() {
+		name := entry.ResourceName
+		if acl.PatternType(entry.PatternType) == acl.Prefixed {
+			name += unknown
+		}
+		if auth.ResourceType(entry.ResourceType) == resource && !a.Allows(ctx, op, resource, name) {
+			return false
+		}
+	}
+	return true
+}
+
 // AllowsAny reports whether the session in ctx may do op to any resource of a type.
 func (a *Authorizer) AllowsAny(ctx context.Context, op auth.Operation, resource auth.ResourceType) bool {
 	if !a.Enabled() {

@@ -64,23 +64,7 @@ func (u *ConsoleUser) MayAny(op auth.Operation, resource auth.ResourceType) bool
 // MayAll reports whether the user may do op to every resource of a type, whether it exists or not.
 // It takes time in proportion to the number of ACLs.
 func (u *ConsoleUser) MayAll(op auth.Operation, resource auth.ResourceType) bool {
-	// Names that match the same ACLs get the same decision. So it is enough to try a name that
-	// matches only wildcards, each literal name, and an otherwise unknown name with each prefix.
-	const unknown = "\x00"
-	ctx := auth.Quietly(u.context())
-	if !u.authorizer.Allows(ctx, op, resource, unknown) {
-		return false
-	}
-	for entry := range u.authorizer.view.Image().ACLs() {
-		name := entry.ResourceName
-		if acl.PatternType(entry.PatternType) == acl.Prefixed {
-			name += unknown
-		}
-		if auth.ResourceType(entry.ResourceType) == resource && !u.authorizer.Allows(ctx, op, resource, name) {
-			return false
-		}
-	}
-	return true
+	return u.authorizer.AllowsAll(u.context(), op, resource)
 }
 
 // Pending reports whether the user's rights are unknown, because the node has not loaded the ACLs
