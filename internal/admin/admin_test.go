@@ -115,30 +115,32 @@ func TestLeaders(t *testing.T) {
 	}
 }
 
-// TestLag: partitions that were committed half-way, past their end, and never, by a member and by
-// nobody; and one without a leader.
+// TestLag: with offsets alone, as Apache Kafka tells them. The partitions were committed half-way,
+// past their end, below their start and never, by a member and by nobody; one has no leader.
 func TestLag(t *testing.T) {
 	committed := kadm.OffsetResponses{}
-	for partition, at := range map[int32]int64{1: 30, 2: 120, 3: 7} {
+	for partition, at := range map[int32]int64{1: 30, 2: 120, 3: 7, 5: 2} {
 		committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: "t", Partition: partition, At: at, Metadata: "m"}})
 	}
 	lost := kadm.ListedOffset{Topic: "t", Partition: 3, Err: kerr.LeaderNotAvailable}
 	starts, ends := kadm.ListedOffsets{"t": {3: lost}, "other": {0: {Topic: "other"}}}, kadm.ListedOffsets{"t": {3: lost}, "other": {0: {Topic: "other", Offset: 5}}}
-	for _, partition := range []int32{0, 1, 2, 4} {
+	for _, partition := range []int32{0, 1, 2, 4, 5} {
 		starts["t"][partition] = kadm.ListedOffset{Topic: "t", Partition: partition, Offset: 10}
 		ends["t"][partition] = kadm.ListedOffset{Topic: "t", Partition: partition, Offset: 100}
 	}
 	member := GroupMember{ID: "r-1", ClientID: "r", Host: "h", Assigned: map[string][]int32{"t": {1, 0}}}
-	g := GroupDetail{Lag: -1, Partitions: groupPartitions([]GroupMember{member}, committed)}
-	g.measure(starts, ends)
+	g := GroupDetail{Partitions: groupPartitions([]GroupMember{member}, committed)}
+	g.setLags(g.positions(starts, ends))
+	unknown, about := Backlog{Lag: -1}, func(n int64) Backlog { return Backlog{Lag: n, LagRecordsEstimated: true} }
 	want := []GroupPartition{
-		{Topic: "t", Partition: 0, Committed: -1, End: 100, Lag: 90, unread: 10, MemberID: "r-1", ClientID: "r", Host: "h"},
-		{Topic: "t", Partition: 1, Committed: 30, End: 100, Lag: 70, unread: 30, MemberID: "r-1", ClientID: "r", Host: "h", Metadata: "m"},
-		{Topic: "t", Partition: 2, Committed: 120, End: 100, Lag: 0, unread: 120, Metadata: "m"},
-		{Topic: "t", Partition: 3, Committed: 7, End: -1, Lag: -1, Metadata: "m"},
-		{Topic: "t", Partition: 4, Committed: -1, End: 100, Lag: 90, unread: 10},
+		{Topic: "t", Partition: 0, Committed: -1, Next: -1, End: 100, Backlog: unknown, MemberID: "r-1", ClientID: "r", Host: "h"},
+		{Topic: "t", Partition: 1, Committed: 30, Next: 30, End: 100, Backlog: about(70), MemberID: "r-1", ClientID: "r", Host: "h", Metadata: "m"},
+		{Topic: "t", Partition: 2, Committed: 120, Next: 120, End: 100, Backlog: Backlog{LagSeconds: new(0.0)}, Metadata: "m"},
+		{Topic: "t", Partition: 3, Committed: 7, Next: -1, End: -1, Backlog: unknown, Metadata: "m"},
+		{Topic: "t", Partition: 4, Committed: -1, Next: -1, End: 100, Backlog: unknown},
+		{Topic: "t", Partition: 5, Committed: 2, Next: 10, End: 100, Backlog: about(90), Metadata: "m"},
 	}
-	if diff := cmp.Diff(want, g.Partitions, cmp.AllowUnexported(GroupPartition{})); diff != "" || g.Lag != 250 {
-		t.Errorf("lag %d, want 250; %s", g.Lag, diff)
+	if diff := cmp.Diff(want, g.Partitions); diff != "" || g.Backlog != about(160) {
+		t.Errorf("lag %+v, want about 160 of unknown age; %s", g.Backlog, diff)
 	}
 }

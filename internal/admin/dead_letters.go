@@ -136,9 +136,9 @@ func (c *Cluster) markReplays(ctx context.Context, g *GroupDetail) {
 	if err != nil || !ok || resp.ReplaysOf == "" {
 		return // other brokers than ottla's do not tell
 	}
-	g.ReplaysOf, g.Lag, g.LagSeconds, g.LagEstimated = resp.ReplaysOf, 0, new(0.0), false
+	g.ReplaysOf, g.Backlog = resp.ReplaysOf, Backlog{LagSeconds: new(0.0)}
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
-		p.Lag, p.LagSeconds, p.LagEstimated = 0, new(0.0), false
+		p.Backlog, p.WaitsFor = g.Backlog, nil
 	}
 }

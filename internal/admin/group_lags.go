@@ -9,10 +9,8 @@ import (
 // A GroupLag is a group with how far it is behind, as `group list` prints it.
 type GroupLag struct {
 	Group
-	Members      int      `json:"members" doc:"-1 if unknown"`
-	Lag          int64    `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
-	LagSeconds   *float64 `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
-	LagEstimated bool     `json:"lag_estimated" doc:"lag_seconds comes from the records' timestamps, not from when they were appended"`
+	Members int `json:"members" doc:"-1 if unknown"`
+	Backlog
 }
 
 // UnknownLags returns the listed groups, in their order, without asking for their lags.
@@ -20,7 +18,7 @@ func UnknownLags(listed []kadm.ListedGroup) (rows []GroupLag) {
 	for _, g := range listed {
 		rows = append(rows, GroupLag{
 			Group:   Group{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator},
-			Members: -1, Lag: -1,
+			Members: -1, Backlog: Backlog{Lag: -1},
 		})
 	}
 	return rows
@@ -37,7 +35,7 @@ func (c *Cluster) GroupLags(ctx context.Context, listed []kadm.ListedGroup) ([]G
 	rows := UnknownLags(listed)
 	for i := range rows {
 		if d, ok := byName[rows[i].Name]; ok {
-			rows[i].Members, rows[i].Lag, rows[i].LagSeconds, rows[i].LagEstimated = len(d.Members), d.Lag, d.LagSeconds, d.LagEstimated
+			rows[i].Members, rows[i].Backlog = len(d.Members), d.Backlog
 		}
 	}
 	return rows, err

@@ -19,17 +19,7 @@ func (g GroupDetail) OnlyTopics(passes func(topic string) bool) GroupDetail {
 		m.Assigned = maps.Clone(m.Assigned)
 		maps.DeleteFunc(m.Assigned, func(topic string, _ []int32) bool { return !passes(topic) })
 	}
-	all := len(g.Partitions)
 	g.Partitions = slices.DeleteFunc(slices.Clone(g.Partitions), func(p GroupPartition) bool { return !passes(p.Topic) })
-	if len(g.Partitions) == all {
-		return g
-	}
-	g.Lag, g.LagSeconds, g.LagEstimated = -1, nil, false
-	for _, p := range g.Partitions {
-		if p.Lag >= 0 {
-			g.Lag = max(g.Lag, 0) + p.Lag
-		}
-	}
-	g.sumAges()
+	g.Backlog = TotalBacklog(g.Partitions)
 	return g
 }

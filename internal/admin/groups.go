@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,18 +43,18 @@ func Groups(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
 
 // A GroupDetail is a group as `group describe` prints it.
 type GroupDetail struct {
-	Name         string           `json:"name"`
-	Type         string           `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
-	State        string           `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
-	ProtocolType string           `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
-	Assignor     string           `json:"assignor" doc:"the partition assignor; empty if the group has no members"`
-	Epoch        int32            `json:"epoch" doc:"-1 for a classic group"`
-	Coordinator  int32            `json:"coordinator" doc:"broker id of the group coordinator"`
-	Lag          int64            `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
-	LagSeconds   *float64         `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
-	LagEstimated bool             `json:"lag_estimated" doc:"lag_seconds comes from the records' timestamps, not from when they were appended"`
-	Members      []GroupMember    `json:"members"`
-	Partitions   []GroupPartition `json:"partitions" doc:"of all topics of which a partition is assigned or has a committed offset"`
+	Name         string `json:"name"`
+	Type         string `json:"type" doc:"classic, consumer, share or streams; empty if the broker is too old to tell"`
+	State        string `json:"state" doc:"in Kafka's words, such as Stable or Empty"`
+	ProtocolType string `json:"protocol_type" doc:"consumer, connect or whatever the members call it; empty if no member ever joined"`
+	Assignor     string `json:"assignor" doc:"the partition assignor; empty if the group has no members"`
+	Epoch        int32  `json:"epoch" doc:"-1 for a classic group"`
+	Coordinator  int32  `json:"coordinator" doc:"broker id of the group coordinator"`
+	Backlog
+	Members    []GroupMember    `json:"members"`
+	Partitions []GroupPartition `json:"partitions" doc:"of all topics of which a partition is assigned or has a committed offset"`
+
+	Rebalances []Rebalance `json:"rebalances" doc:"the latest ones, the newest first; null if unknown"`
 
 	MissingTopics []string `json:"missing_topics,omitempty" doc:"that a streams group needs before it can run"`
 
@@ -81,20 +80,18 @@ type GroupMember struct {
 
 // A GroupPartition is a partition as a group reads it.
 type GroupPartition struct {
-	Topic        string   `json:"topic"`
-	Partition    int32    `json:"partition"`
-	Committed    int64    `json:"committed" doc:"offset of the first record that is yet to be read; -1 if none was committed; a client may commit other negative values"`
-	End          int64    `json:"end_offset" doc:"-1 if unknown"`
-	Lag          int64    `json:"lag" doc:"records behind: all that the partition holds if committed is negative; -1 if unknown"`
-	LagSeconds   *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
-	LagEstimated bool     `json:"lag_estimated" doc:"lag_seconds comes from the record's timestamp, not from when it was appended"`
-	MemberID     string   `json:"member_id,omitempty" doc:"the member that the partition is assigned to"`
-	ClientID     string   `json:"client_id,omitempty"`
-	Host         string   `json:"host,omitempty"`
-	Metadata     string   `json:"metadata,omitempty" doc:"what was committed along with the offset"`
-	Queue        *Queue   `json:"queue,omitempty" doc:"of a share group, whose committed is its start offset: the first record that is not finished"`
-
-	unread int64 // offset of the first record that is not known to be read
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed" doc:"offset of the first record that is yet to be read; -1 if none was committed; a client may commit other negative values"`
+	End       int64  `json:"end_offset" doc:"-1 if unknown"`
+	Next      int64  `json:"next_offset" doc:"of the first record that is yet to be read, after any markers and aborted or deleted records; -1 if unknown"`
+	Backlog
+	WaitsFor *AwaitedTxn `json:"waits_for,omitempty" doc:"the open transaction that the next record belongs to; with read_committed the group cannot continue before it ends"`
+	MemberID string      `json:"member_id,omitempty" doc:"the member that the partition is assigned to"`
+	ClientID string      `json:"client_id,omitempty"`
+	Host     string      `json:"host,omitempty"`
+	Metadata string      `json:"metadata,omitempty" doc:"what was committed along with the offset"`
+	Queue    *Queue      `json:"queue,omitempty" doc:"of a share group, whose committed is its start offset: the first record that is not finished"`
 }
 
 // DescribeGroups describes groups, in the order of listed, with how far they are behind in records
@@ -103,7 +100,7 @@ func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup)
 	details := make([]GroupDetail, len(listed))
 	for i, g := range listed {
 		details[i] = GroupDetail{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator,
-			Epoch: -1, Lag: -1, Members: []GroupMember{}, Partitions: []GroupPartition{}}
+			Epoch: -1, Backlog: Backlog{Lag: -1}, Members: []GroupMember{}, Partitions: []GroupPartition{}}
 	}
 	for some := range slices.Chunk(details, GroupsPerRequest) {
 		if err := c.askCoordinators(ctx, some); err != nil {
@@ -111,7 +108,6 @@ func (c *Cluster) DescribeGroups(ctx context.Context, listed []kadm.ListedGroup)
 		}
 	}
 	c.addLags(ctx, details)
-	c.addAges(ctx, details)
 	for i := range details {
 		if IsShare(details[i].Type) {
 			c.addQueues(ctx, &details[i])
@@ -246,24 +242,6 @@ func (c *Cluster) addOffsets(ctx context.Context, names []string, into map[strin
 	return nil
 }
 
-// addLags fills in how many records the groups are behind.
-func (c *Cluster) addLags(ctx context.Context, details []GroupDetail) {
-	topics := kadm.TopicsSet{}
-	for _, g := range details {
-		for _, p := range g.Partitions {
-			topics.Add(p.Topic)
-		}
-	}
-	if len(topics) == 0 {
-		return
-	}
-	starts, _ := c.admin.ListStartOffsets(ctx, topics.Topics()...) // a partition without a leader has neither, and so no lag
-	ends, _ := c.admin.ListEndOffsets(ctx, topics.Topics()...)
-	for i := range details {
-		details[i].measure(starts, ends)
-	}
-}
-
 // groupPartitions joins what members are assigned with what was committed, by topic and partition.
 func groupPartitions(members []GroupMember, committed kadm.OffsetResponses) []GroupPartition {
 	rows := []GroupPartition{}
@@ -286,42 +264,4 @@ func groupPartitions(members []GroupMember, committed kadm.OffsetResponses) []Gr
 		}
 	}
 	return rows
-}
-
-// measure sets the ends and lags of the partitions. It adds partitions of the same topics that the
-// group has never committed, such as new ones. All of their records count as unread, since the
-// group may never get to them.
-func (g *GroupDetail) measure(starts, ends kadm.ListedOffsets) {
-	reads := kadm.TopicsSet{}
-	for _, p := range g.Partitions {
-		reads.Add(p.Topic, p.Partition)
-	}
-	for topic := range reads {
-		for partition := range ends[topic] {
-			if partition >= 0 && !reads.Lookup(topic, partition) { // -1: the topic is gone
-				g.Partitions = append(g.Partitions, GroupPartition{Topic: topic, Partition: partition, Committed: -1})
-			}
-		}
-	}
-	slices.SortFunc(g.Partitions, func(a, b GroupPartition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	for i := range g.Partitions {
-		p := &g.Partitions[i]
-		p.End, p.Lag = -1, -1
-		start, known := starts.Lookup(p.Topic, p.Partition)
-		end, ok := ends.Lookup(p.Topic, p.Partition)
-		if !known || !ok || start.Err != nil || end.Err != nil || p.Queue != nil && p.Queue.failed {
-			continue
-		}
-		p.End, p.unread = end.Offset, start.Offset
-		if p.Committed >= 0 {
-			p.unread = p.Committed
-		}
-		p.Lag = max(p.End-p.unread, 0)
-		if p.Queue != nil && p.Queue.lag >= 0 {
-			p.Lag = p.Queue.lag
-		}
-		g.Lag = max(g.Lag, 0) + p.Lag
-	}
 }

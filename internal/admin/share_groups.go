@@ -85,7 +85,7 @@ func (c *Cluster) addQueues(ctx context.Context, g *GroupDetail) {
 		byTopic[p.Topic] = append(byTopic[p.Topic], p)
 	}
 	var builtIn []string
-	for leader, topics := range c.byLeader(ctx, byTopic) {
+	for leader, topics := range byLeader(ctx, c, byTopic, func(p *GroupPartition) int32 { return p.Partition }) {
 		answer, err := c.client.Broker(int(leader)).Request(ctx, &protocol.DescribeQueuesRequest{Group: g.Name})
 		if resp, ok := answer.(*protocol.DescribeQueuesResponse); err == nil && ok && resp.ErrorCode == 0 {
 			setQueues(topics, resp.Partitions)

@@ -35,6 +35,7 @@ import (
 	"ottla/internal/observe/checklist"
 	"ottla/internal/observe/clientmetrics"
 	"ottla/internal/observe/health"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/observe/usage"
 	"ottla/internal/queue"
 	"ottla/internal/quota"
@@ -57,6 +58,7 @@ type Services struct {
 	ProducerIDs  *lifecycle.ProducerIDs
 	Topics       *autocreate.Creator
 	Lags         *lag.Meter
+	Rebalances   *rebalance.Watch
 	Load         *report.Load
 	Symptoms     *symptoms.Monitor
 	Reach        *reach.Checker

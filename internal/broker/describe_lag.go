@@ -8,8 +8,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// describeLag returns the age of a consumer's oldest unread records. Only ottla's
-// own client asks for it.
+// describeLag returns what consumers can still read. Only ottla's own client asks for it.
 func (b *Broker) describeLag(ctx context.Context, req *protocol.DescribeLagRequest) *protocol.DescribeLagResponse {
 	resp := &protocol.DescribeLagResponse{Topics: make([]protocol.DescribeLagResponseTopic, len(req.Topics))}
 	l := b.lookup(ctx, time.Now())
@@ -17,27 +16,22 @@ func (b *Broker) describeLag(ctx context.Context, req *protocol.DescribeLagReque
 		t := &req.Topics[i]
 		out := protocol.DescribeLagResponseTopic{Topic: t.Topic, Partitions: make([]protocol.DescribeLagResponsePartition, len(t.Partitions))}
 		for j, p := range t.Partitions {
-			out.Partitions[j] = l.lag(t.Topic, p)
+			backlog, err := l.backlog(t.Topic, p)
+			out.Partitions[j] = protocol.DescribeLagResponsePartition{Partition: p.Partition, AgeMs: backlog.AgeMs, Estimated: backlog.AgeEstimated}
+			if err != nil {
+				out.Partitions[j].ErrorCode, out.Partitions[j].AgeMs = errcode.Of(err), -1
+			}
+			resp.Backlogs = append(resp.Backlogs, backlog)
 		}
 		resp.Topics[i] = out
 	}
 	return resp
 }
 
-func (l *lookup) lag(topic string, p protocol.DescribeLagRequestPartition) protocol.DescribeLagResponsePartition {
-	out := protocol.DescribeLagResponsePartition{Partition: p.Partition, AgeMs: -1}
+func (l *lookup) backlog(topic string, p protocol.DescribeLagRequestPartition) (protocol.Backlog, error) {
 	part, err := l.describable(topic, p.Partition)
 	if err != nil {
-		out.ErrorCode = errcode.Of(err)
-		return out
+		return protocol.Backlog{}, err
 	}
-	age, err := part.Age(p.Offset, false)
-	if err != nil {
-		out.ErrorCode = errcode.Of(err)
-		return out
-	}
-	if age.Known {
-		out.AgeMs, out.Estimated = age.Duration.Milliseconds(), age.Estimated
-	}
-	return out
+	return part.Backlog(p.Offset, false)
 }

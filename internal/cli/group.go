@@ -27,7 +27,7 @@ var groupListing = listing[admin.GroupLag]{
 		{title: "TYPE", cell: func(g admin.GroupLag) string { return orDash(g.Type) }},
 		{title: "STATE", cell: func(g admin.GroupLag) string { return orDash(g.State) }},
 		{title: "MEMBERS", right: true, cell: func(g admin.GroupLag) string { return offset(int64(g.Members)) }},
-		{title: "LAG", right: true, cell: func(g admin.GroupLag) string { return offset(g.Lag) }},
+		{title: "LAG", right: true, cell: func(g admin.GroupLag) string { return lagRecords(g.Backlog) }},
 		{title: "BEHIND", right: true, cell: func(g admin.GroupLag) string { return behind(g.LagSeconds, g.LagEstimated) }},
 		{title: "PROTOCOL TYPE", wide: true, cell: func(g admin.GroupLag) string { return orDash(g.ProtocolType) }},
 		{title: "COORDINATOR", wide: true, right: true, cell: func(g admin.GroupLag) string { return number(g.Coordinator) }},

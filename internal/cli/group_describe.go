@@ -19,6 +19,7 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/sleep"
+	"ottla/internal/observe/grouplag"
 )
 
 // lagColumns are the first columns of a group's partitions. position is the title of its offset.
@@ -28,7 +29,7 @@ func lagColumns(position string) []column[admin.GroupPartition] {
 		{title: "PARTITION", right: true, cell: func(p admin.GroupPartition) string { return number(p.Partition) }},
 		{title: position, right: true, cell: func(p admin.GroupPartition) string { return committedOffset(p.Committed) }},
 		{title: "END", right: true, cell: func(p admin.GroupPartition) string { return offset(p.End) }},
-		{title: "LAG", right: true, cell: func(p admin.GroupPartition) string { return offset(p.Lag) }},
+		{title: "LAG", right: true, cell: func(p admin.GroupPartition) string { return lagRecords(p.Backlog) }},
 		{title: "BEHIND", right: true, cell: func(p admin.GroupPartition) string { return behind(p.LagSeconds, p.LagEstimated) }},
 	}
 }
@@ -72,6 +73,30 @@ var streamsMemberListing = listing[admin.GroupMember]{
 	}),
 }
 
+var rebalanceListing = listing[admin.Rebalance]{
+	columns: []column[admin.Rebalance]{
+		{title: "REBALANCED", cell: func(r admin.Rebalance) string { return r.Ended.Local().Format(time.DateTime) }},
+		{title: "TOOK", right: true, cell: func(r admin.Rebalance) string {
+			return humanize.CompactDuration(time.Duration(r.DurationMs) * time.Millisecond)
+		}},
+		{title: "MEMBER", cell: func(r admin.Rebalance) string { return orDash(r.ClientID) }},
+		{title: "HOST", cell: func(r admin.Rebalance) string { return orDash(r.Host) }},
+		{title: "MEMBER ID", wide: true, cell: func(r admin.Rebalance) string { return orDash(r.MemberID) }},
+		{title: "WHY", cell: whyRebalanced},
+	},
+}
+
+func whyRebalanced(r admin.Rebalance) string {
+	why := r.Why
+	if r.Reason != "" {
+		why += ": “" + r.Reason + "”"
+	}
+	if r.Further > 0 {
+		why += fmt.Sprintf("; %d more like it before", r.Further)
+	}
+	return why
+}
+
 func partitionsOf(m admin.GroupMember) (n int64) {
 	for _, list := range m.Assigned {
 		n += int64(len(list))
@@ -84,11 +109,17 @@ func behind(seconds *float64, estimated bool) string {
 	if seconds == nil {
 		return "-"
 	}
-	mark := ""
-	if estimated {
-		mark = "~"
-	}
-	return mark + humanize.CompactDuration(time.Duration(*seconds*float64(time.Second)))
+	return humanize.Estimate(humanize.CompactDuration(time.Duration(*seconds*float64(time.Second))), estimated)
+}
+
+// lagRecords formats a lag in records: "~400" if it is an estimate, "-" if it is unknown.
+func lagRecords(b admin.Backlog) string {
+	return humanize.Estimate(offset(b.Lag), b.LagRecordsEstimated)
+}
+
+// lagInRecords is lagRecords with the unit, for a lag that is known.
+func lagInRecords(b admin.Backlog) string {
+	return humanize.Estimate(humanize.Plural(b.Lag, "record"), b.LagRecordsEstimated)
 }
 
 // describeFlags are the flags of `group describe`.
@@ -103,7 +134,7 @@ func (a *app) groupDescribe() *cobra.Command {
 	var d describeFlags
 	var names []string
 	return a.leaf(leaf{
-		use: "describe [NAME…]", short: "Describe consumer groups: members, offsets, and consumer lag in records and in seconds.",
+		use: "describe [NAME…]", short: "Describe consumer groups: members, offsets, consumer lag in records and in seconds, and the latest rebalances.",
 		example: "ottla group describe flink-logs\nottla group describe flink-logs -w\nottla group describe 'flink-*' --members\n" +
 			"ottla group describe flink-logs --max-behind 5m   # exit 10 if the lag exceeds 5 minutes",
 		args: cobra.ArbitraryArgs, complete: a.completeGroups, result: []admin.GroupDetail{},
@@ -155,8 +186,12 @@ func (a *app) describeGroups(ctx context.Context, client *kgo.Client, patterns [
 				details[i].DeadLetters = deadletters.Count(ctx, client, a.timeout, g.Name, *g.DeadLetters)
 			}
 		}
+		unknown := a.ask(client).AddRebalances(ctx, details)
 		if f.watch && a.Terminal {
 			a.clearScreen()
+		}
+		if unknown != nil && ctx.Err() == nil {
+			a.note("the latest rebalances are unknown: %v", unknown)
 		}
 		if err := a.showGroups(details, f.members); err != nil || !f.watch {
 			return errors.Join(err, tooFarBehind(details, f), incomplete)
@@ -175,6 +210,9 @@ func (a *app) showGroups(details []admin.GroupDetail, members bool) error {
 
 func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 	fmt.Fprintf(w, "%s   %s   %s   %s\n", g.Name, g.State, humanize.Plural(len(g.Members), "member"), headline(g))
+	if wait := g.WaitInWords(); wait != "" {
+		fmt.Fprintln(w, wait)
+	}
 	if len(g.MissingTopics) > 0 {
 		fmt.Fprintf(w, "missing topics: %s\n", strings.Join(g.MissingTopics, ", "))
 	}
@@ -196,6 +234,10 @@ func writeGroup(w io.Writer, g *admin.GroupDetail, members, wide bool) {
 		sharePartitionListing.table(w, g.Partitions, wide)
 	case !members && len(g.Partitions) > 0:
 		groupPartitionListing.table(w, g.Partitions, wide)
+	}
+	if len(g.Rebalances) > 0 {
+		fmt.Fprintln(w)
+		rebalanceListing.table(w, g.Rebalances, wide)
 	}
 }
 
@@ -221,17 +263,18 @@ func headline(g *admin.GroupDetail) string {
 	case g.Lag < 0:
 		return "lag unknown"
 	case g.LagSeconds == nil:
-		return "lag " + humanize.Plural(g.Lag, "record")
+		return "lag " + lagInRecords(g.Backlog)
 	}
-	return fmt.Sprintf("lag %s, %s", humanize.Plural(g.Lag, "record"), behind(g.LagSeconds, g.LagEstimated))
+	return fmt.Sprintf("lag %s, %s", lagInRecords(g.Backlog), behind(g.LagSeconds, g.LagEstimated))
 }
 
 // tooFarBehind returns a conditionError if a group exceeds --max-lag or --max-behind, or if its lag
-// is not known: then it may exceed them.
+// is not known: then it may exceed them. A quiet partition may never get a committed offset, so one
+// without counts only if the group has committed none at all.
 func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 	for _, g := range details {
 		if f.maxLag >= 0 && g.Lag > f.maxLag {
-			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, humanize.Plural(g.Lag, "record"), humanize.Count(f.maxLag))}
+			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, lagInRecords(g.Backlog), humanize.Count(f.maxLag))}
 		}
 		if f.maxBehind >= 0 && g.LagSeconds != nil && *g.LagSeconds > f.maxBehind.Seconds() {
 			return &conditionError{fmt.Sprintf("group %s is %s behind, over %s", g.Name, behind(g.LagSeconds, g.LagEstimated), f.maxBehind)}
@@ -243,7 +286,11 @@ func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 			return &conditionError{fmt.Sprintf("the lag of group %s is unknown: it has no assigned partitions and no committed offsets", g.Name)}
 		}
 		for _, p := range g.Partitions {
-			if p.Lag < 0 || f.maxBehind >= 0 && p.LagSeconds == nil {
+			if p.Committed == grouplag.NoCommit && p.End >= 0 {
+				if g.Lag < 0 && p.End > 0 {
+					return &conditionError{fmt.Sprintf("the lag of group %s is unknown: it has committed no offset for %s-%d", g.Name, p.Topic, p.Partition)}
+				}
+			} else if p.Lag < 0 || f.maxBehind >= 0 && p.LagSeconds == nil {
 				return &conditionError{fmt.Sprintf("the lag of group %s in %s-%d is unknown (see: %s)", g.Name, p.Topic, p.Partition,
 					quote.Command("ottla partition list", "", p.Topic))}
 			}

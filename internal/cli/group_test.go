@@ -26,19 +26,22 @@ func TestBehind(t *testing.T) {
 // TestTooFarBehind: what is not known has not passed.
 func TestTooFarBehind(t *testing.T) {
 	seconds := 3.0
-	known := admin.GroupPartition{Topic: "t", Lag: 5, LagSeconds: &seconds}
+	known := admin.GroupPartition{Topic: "t", Backlog: admin.Backlog{Lag: 5, LagSeconds: &seconds}}
+	uncommitted := admin.GroupPartition{Topic: "t", Partition: 1, Committed: -1, End: 100, Backlog: admin.Backlog{Lag: -1}}
 	for _, test := range []struct {
 		group admin.GroupDetail
 		flags describeFlags
 		fails bool
 	}{
-		{admin.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 5, maxBehind: 3 * time.Second}, false},
-		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 4, maxBehind: -1}, true},
-		{admin.GroupDetail{Lag: 5, LagSeconds: &seconds, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: -1, maxBehind: time.Second}, true},
-		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{known, {Topic: "t", Partition: 1, Lag: -1}}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
-		{admin.GroupDetail{Lag: 5, Partitions: []admin.GroupPartition{{Topic: "t", Lag: 5}}}, describeFlags{maxLag: 5, maxBehind: time.Second}, true},
-		{admin.GroupDetail{Lag: -1}, describeFlags{maxLag: 0, maxBehind: -1}, true},
-		{admin.GroupDetail{Lag: -1}, describeFlags{maxLag: -1, maxBehind: -1}, false},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5, LagSeconds: &seconds}, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 5, maxBehind: 3 * time.Second}, false},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5}, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: 4, maxBehind: -1}, true},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5, LagSeconds: &seconds}, Partitions: []admin.GroupPartition{known}}, describeFlags{maxLag: -1, maxBehind: time.Second}, true},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5}, Partitions: []admin.GroupPartition{known, {Topic: "t", Partition: 1, Backlog: admin.Backlog{Lag: -1}}}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5}, Partitions: []admin.GroupPartition{{Topic: "t", Backlog: admin.Backlog{Lag: 5}}}}, describeFlags{maxLag: 5, maxBehind: time.Second}, true},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: -1}}, describeFlags{maxLag: 0, maxBehind: -1}, true},
+		{admin.GroupDetail{Backlog: known.Backlog, Partitions: []admin.GroupPartition{known, uncommitted}}, describeFlags{maxLag: 5, maxBehind: time.Minute}, false},
+		{admin.GroupDetail{Backlog: uncommitted.Backlog, Partitions: []admin.GroupPartition{uncommitted}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
+		{admin.GroupDetail{Backlog: admin.Backlog{Lag: -1}}, describeFlags{maxLag: -1, maxBehind: -1}, false},
 	} {
 		if err := tooFarBehind([]admin.GroupDetail{test.group}, test.flags); (err != nil) != test.fails {
 			t.Errorf("%+v with %+v: %v", test.group, test.flags, err)

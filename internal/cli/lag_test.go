@@ -106,7 +106,7 @@ func TestLagInSeconds(t *testing.T) {
 
 // TestGroupMetrics: the same figures for Prometheus, and one sum for the groups beyond the limit.
 func TestGroupMetrics(t *testing.T) {
-	b := startBroker(t, ottla.Config{Properties: map[string]string{"ottla.metrics.max.series": "5", "ottla.console.listener": "127.0.0.1:0",
+	b := startBroker(t, ottla.Config{Properties: map[string]string{"ottla.metrics.max.series": "6", "ottla.console.listener": "127.0.0.1:0",
 		"group.initial.rebalance.delay.ms": "0"}})
 	command(t, b.Addr(), "", "topic", "create", "hello", "-p", "2")
 	command(t, b.Addr(), "1\n2\n3\n", "produce", "hello", "-p", "0")
@@ -127,9 +127,9 @@ func TestGroupMetrics(t *testing.T) {
 	text := scrape(t, b.ConsoleURL())
 	for _, want := range []string{
 		`ottla_group_members\{group="a"\} 1`, `ottla_group_state\{group="a",state="Stable"\} 1`, `ottla_group_rebalances_total\{group="a"\} 1`,
-		`ottla_group_lag_records\{group="a",topic="hello"\} 4`, `ottla_group_lag_seconds\{group="a",topic="hello"\} [0-9.e-]+`,
+		`ottla_group_lag_records\{group="a",topic="hello"\} 3`, `ottla_group_lag_estimated\{group="a",topic="hello"\} 0`, `ottla_group_lag_seconds\{group="a",topic="hello"\} [0-9.e-]+`,
 		`ottla_group_members\{group="\(other\)"\} 0`, `ottla_group_state\{group="\(other\)",state="Empty"\} 2`,
-		`ottla_group_lag_records\{group="\(other\)",topic="\(other\)"\} 4`, `ottla_group_lag_seconds\{group="\(other\)",topic="\(other\)"\} [0-9.e-]+`,
+		`ottla_group_lag_records\{group="\(other\)",topic="\(other\)"\} 2`, `ottla_group_lag_seconds\{group="\(other\)",topic="\(other\)"\} [0-9.e-]+`,
 	} {
 		if !regexp.MustCompile(`(?m)^` + want + `$`).MatchString(text) {
 			t.Errorf("no %s in\n%s", want, text)

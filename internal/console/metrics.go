@@ -64,7 +64,7 @@ var problemsDesc = prometheus.NewDesc("ottla_problems", "Problems that this node
 	[]string{"problem", "severity"}, nil)
 
 var lateGroupsDesc = prometheus.NewDesc("ottla_late_groups",
-	"1 for each group that is stuck, behind or held up, as `ottla cluster health` names them. For the group (other), the number of groups that it does not name.",
+	"1 for each group that is stuck, behind or held up, waits for a transaction or keeps rebalancing, as `ottla cluster health` names them. For the group (other), the number of groups that it does not name.",
 	[]string{"problem", "group"}, nil)
 
 var stalledDesc = prometheus.NewDesc("ottla_duty_stalled_seconds",

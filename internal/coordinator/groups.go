@@ -18,6 +18,7 @@ import (
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/coordinator/share"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 )
@@ -43,6 +44,8 @@ type Options struct {
 	// MeasureLogs asks the leaders of partitions for their ranges, until ctx ends. Only [Groups]
 	// needs it.
 	MeasureLogs func(ctx context.Context, partitions MeasureLogs) LogRanges
+	// Rebalanced is told of each rebalance. It must not block, and may be nil. Only [Groups] needs it.
+	Rebalanced func(*rebalance.Rebalance)
 	// Hold makes retention wait at the offsets where share-partitions are about to start, which may
 	// be [share.Unknown]. It returns within seconds, and may be nil. Only [Groups] needs it.
 	Hold func(ctx context.Context, starts map[share.Key]int64)
@@ -73,6 +76,7 @@ type Groups struct {
 	measurements *courier[group.MeasureLogs]   // likewise
 	createTopics TopicCreator
 	measureLogs  func(context.Context, MeasureLogs) LogRanges
+	rebalanced   func(*rebalance.Rebalance)
 	logger       *slog.Logger
 	unconfirmed  UnconfirmedLog
 	config       atomic.Pointer[config.Config]
@@ -84,7 +88,7 @@ type Groups struct {
 // NewGroups returns a coordinator that leads nothing. Apply tells it what to lead, Close ends it.
 // Commits that are part of a transaction need t, and share groups need s. Both are closed later.
 func NewGroups(o Options, t *Transactions, s *Shares) *Groups {
-	g := &Groups{authorize: o.Authorize, unconfirmed: o.LogUnconfirmed, transactions: t, shares: s, createTopics: o.CreateTopics, measureLogs: o.MeasureLogs, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+	g := &Groups{authorize: o.Authorize, unconfirmed: o.LogUnconfirmed, transactions: t, shares: s, createTopics: o.CreateTopics, measureLogs: o.MeasureLogs, rebalanced: o.Rebalanced, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	if g.authorize == nil {
 		g.authorize = auth.AllowAll
 	}
@@ -145,6 +149,10 @@ func (g *Groups) perform(partition, _ int32, task any) {
 		g.matches.send(partition, task)
 	case group.MeasureLogs:
 		g.measurements.send(partition, task)
+	case *rebalance.Rebalance:
+		if g.rebalanced != nil {
+			g.rebalanced(task)
+		}
 	case group.ReportEvicted:
 		g.logger.Warn("expired the offsets of idle groups with unread records, since the memory for groups is scarce; raise ottla.memory.groups.bytes to keep such offsets",
 			"groups", task.Groups)

@@ -25,6 +25,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror"
 	"ottla/internal/observe/clientmetrics"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/observe/usage"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
@@ -181,6 +182,11 @@ func (b *brokerRole) startGroups(context.Context) (service, error) {
 	o := b.coordinatorOptions()
 	b.Lags = lag.NewMeter(b.node.view, b.Replicas, b.node.peers)
 	o.CreateTopics, o.MeasureLogs = b.Topics.Create, b.Lags.Ranges
+	b.Rebalances = new(rebalance.Watch)
+	o.Rebalanced = func(r *rebalance.Rebalance) {
+		b.Rebalances.Note(r) // first, since it may know a cause better
+		b.node.Events().Record(r.Event())
+	}
 	o.Hold = b.holds.Lower
 	g := coordinator.NewGroups(o, b.Transactions, b.Shares)
 	b.Groups = g

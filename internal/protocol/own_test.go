@@ -18,7 +18,8 @@ func TestOwnMessages(t *testing.T) {
 		{&RaftMessageRequest{From: 1, To: 1<<64 - 1, Payload: []byte("raft")}, &RaftMessageResponse{ErrorCode: 7}},
 		{&RaftMessageRequest{Payload: []byte("hello")}, &RaftMessageResponse{Reply: []byte("welcome")}},
 		{&DescribeLagRequest{Topics: []DescribeLagRequestTopic{{"t", []DescribeLagRequestPartition{{3, 1 << 40}, {0, 0}}}, {"u", []DescribeLagRequestPartition{}}}},
-			&DescribeLagResponse{Topics: []DescribeLagResponseTopic{{"t", []DescribeLagResponsePartition{{3, 0, 1500, true}, {0, 6, -1, false}}}}}},
+			&DescribeLagResponse{Topics: []DescribeLagResponseTopic{{"t", []DescribeLagResponsePartition{{3, 0, 1500, true}, {0, 6, -1, false}}}},
+				Backlogs: []Backlog{{First: 4, End: 9, Records: 3, AgeMs: 1500, AgeEstimated: true, TxnOpenMs: 1400, TxnProducerID: 7}, {}}}},
 		{new(DescribeHealthRequest), &DescribeHealthResponse{Problems: []DescribeHealthResponseProblem{
 			{Severity: "critical", What: "w", Means: "m", SinceMs: 1 << 40, Path: "/", OfNode: true}, {Severity: "warning"}}}},
 		{new(DescribeNodeRequest), &DescribeNodeResponse{Release: "1.2.3", UptimeMs: 1 << 40, Incarnation: uuid.UUID{1, 15: 2},

@@ -10,11 +10,17 @@ import (
 	"ottla/internal/record"
 )
 
-func (f *fixture) hasAge(p *Partition, offset int64, want Age) {
+// An age is that of the first record of a backlog.
+type age struct {
+	Duration  time.Duration
+	Estimated bool
+}
+
+func (f *fixture) hasAge(p *Partition, offset int64, want age) {
 	f.t.Helper()
-	got, err := p.Age(offset, true)
+	b, err := p.Backlog(offset, true)
 	f.ok(err)
-	if got != want {
+	if got := (age{time.Duration(b.AgeMs) * time.Millisecond, b.AgeEstimated}); got != want {
 		f.t.Errorf("the oldest record from %d on has age %+v, want %+v", offset, got, want)
 	}
 }
@@ -24,7 +30,7 @@ func TestAgeOfWhatIsUnread(t *testing.T) {
 		fsys := vfs.NewMem()
 		f := newFixture(t, fsys, nil, "/d")
 		p := f.lead([]int32{1}, []int32{1})
-		f.hasAge(p, 0, Age{Known: true})
+		f.hasAge(p, 0, age{})
 		written := time.Now()
 		b, h := batch(written.UnixMilli()-86_400_000, "its timestamp is a day too old")
 		_, err := p.Append(b, h, AppendOptions{LeaderEpoch: -1, Acks: -1})
@@ -32,21 +38,21 @@ func TestAgeOfWhatIsUnread(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		f.append(p, "b", "c")
 		time.Sleep(3 * time.Second)
-		f.hasAge(p, 0, Age{Duration: 13 * time.Second, Known: true})
-		f.hasAge(p, 2, Age{Duration: 3 * time.Second, Known: true})
-		f.hasAge(p, 3, Age{Known: true})
+		f.hasAge(p, 0, age{Duration: 13 * time.Second})
+		f.hasAge(p, 2, age{Duration: 3 * time.Second})
+		f.hasAge(p, 3, age{})
 		_, _, err = p.DeleteRecords(t.Context(), 1)
 		f.ok(err)
-		f.hasAge(p, 0, Age{Duration: 3 * time.Second, Known: true})
+		f.hasAge(p, 0, age{Duration: 3 * time.Second})
 
 		// A broker that starts knows only what the batches say.
 		f.close(true)
 		f = newFixture(t, fsys, nil, "/d")
 		p = f.lead([]int32{1}, []int32{1})
-		f.hasAge(p, 1, Age{Duration: time.Since(time.UnixMilli(1001)), Known: true, Estimated: true})
+		f.hasAge(p, 1, age{Duration: time.Since(time.UnixMilli(1001)), Estimated: true})
 		f.append(p, "d")
 		time.Sleep(time.Second)
-		f.hasAge(p, 3, Age{Duration: time.Second, Known: true})
+		f.hasAge(p, 3, age{Duration: time.Second})
 		f.close(false)
 	})
 }
@@ -69,11 +75,11 @@ func TestAgeAtFollower(t *testing.T) {
 		send(1, 2)
 		time.Sleep(time.Second)
 		f.ok(p.follower.appendAsFollower(nil, 0, nil, 2, 0))
-		f.hasAge(p, 0, Age{Duration: 62 * time.Second, Known: true, Estimated: true})
-		f.hasAge(p, 1, Age{Duration: time.Second, Known: true})
+		f.hasAge(p, 0, age{Duration: 62 * time.Second, Estimated: true})
+		f.hasAge(p, 1, age{Duration: time.Second})
 		f.apply(change(topicA, func(r *records.PartitionChangeRecord) { r.Leader, r.ISR = 1, []int32{1} }))
 		p = f.ready(topicA)
-		f.hasAge(p, 1, Age{Duration: time.Second, Known: true})
+		f.hasAge(p, 1, age{Duration: time.Second})
 		f.close(false)
 	})
 }

@@ -27,6 +27,8 @@ type Producers struct {
 
 	reset      atomic.Pointer[ProducerReset] // the latest; nil if there is none
 	snapshotAt int64                         // offset of the newest snapshot on the disk; guarded by the flush lock
+	// txnEnd is after the last transactional batch that was appended since the log was opened.
+	txnEnd atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -81,6 +83,7 @@ func (p *Producers) takeOver(old *Producers) {
 	state, firstID := old.mu.state, old.mu.firstID
 	old.mu.state = producerstate.New() // a reader may still look at old
 	old.mu.Unlock()
+	p.txnEnd.Store(old.txnEnd.Load())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.firstID = firstID
@@ -130,6 +133,9 @@ func (p *Producers) admit(h *record.Header, marker *record.EndTxnMarker, a *Lead
 func (p *Producers) note(s *segment.Active, h *record.Header, marker *record.EndTxnMarker, pos, now int64) {
 	if !h.HasProducer() {
 		return
+	}
+	if h.Attributes.Transactional() {
+		p.txnEnd.Store(h.NextOffset())
 	}
 	at := Position{Offset: h.BaseOffset, SegmentBase: s.Base, Pos: int32(pos)}
 	p.mu.Lock()

@@ -13,7 +13,7 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin":             "observe/grouplag observe/rebalance audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
 	"admin/debugbundle": "admin admin/mirrors config",
@@ -33,7 +33,7 @@ var mayImport = map[string]string{
 	"auth/sasl":         "auth",
 	"auth/mskiam":       "auth/awsconfig",
 	"auth/oidc":         "auth/certs auth/sasl config",
-	"broker": "audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
+	"broker": "observe/rebalance audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
 		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
@@ -43,7 +43,7 @@ var mayImport = map[string]string{
 	"broker/holds":      "auth config controller/client coordinator coordinator/share metadata host/view protocol protocol/records storage",
 	"broker/hosting": "broker/autocreate config errcode coordinator/runner metadata host/network host/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
-	"broker/lag":       "coordinator host/network host/view protocol replica protocol/handshake",
+	"broker/lag":       "observe/grouplag coordinator host/network host/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata host/view protocol storage",
 	"broker/reach":     "metadata host/view protocol",
 	"broker/remote": "broker/autocreate config metadata host/logdirs host/network host/view objstore protocol " +
@@ -54,7 +54,7 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
@@ -65,16 +65,16 @@ var mayImport = map[string]string{
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",
 	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget audit/timeline",
-	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake audit/timeline",
+	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake audit/timeline observe/grouplag",
 	"console/sso":         "auth auth/oidc config",
 	"controller":          "audit/timeline audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth errcode protocol protocol/records quorum transport",
 	"controller/server": "audit audit/trail auth errcode config controller controller/balancer controller/client metadata host/localapi protocol/handshake " +
 		"host/logging host/network host/security host/view protocol protocol/records quorum quota transport",
-	"coordinator": "auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
+	"coordinator": "observe/rebalance auth capacity config coordinator/group coordinator/pattern coordinator/runner coordinator/share " +
 		"coordinator/txn metadata protocol protocol/idletxns protocol/records record",
-	"coordinator/group": "capacity config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
+	"coordinator/group": "observe/rebalance capacity config coordinator/pattern coordinator/runner coordinator/share coordinator/streams metadata " +
 		"protocol/records record",
 	"coordinator/runner":        "capacity config metadata protocol/records record",
 	"coordinator/runner/memlog": "coordinator/runner record",
@@ -85,7 +85,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "observe/rebalance audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
@@ -99,7 +99,7 @@ var mayImport = map[string]string{
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "observe/grouplag audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",
@@ -109,7 +109,9 @@ var mayImport = map[string]string{
 	"observe/checklist":     "auth auth/acl auth/sasl config observe/health policy",
 	"observe/usage":         "protocol/records",
 	"observe/clientmetrics": "config record",
-	"observe/health":        "protocol",
+	"observe/grouplag":      "protocol",
+	"observe/rebalance":     "audit/timeline",
+	"observe/health":        "observe/grouplag observe/rebalance protocol",
 	"ottla":                 "auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
 	"policy":                "config metadata protocol/records",
 	"protocol/coordinators": "protocol/records",

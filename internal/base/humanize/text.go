@@ -39,3 +39,11 @@ func Truncate(text string, maxBytes int) string {
 	}
 	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 }
+
+// Estimate marks a figure with "~" if it is an estimate.
+func Estimate(figure string, isEstimate bool) string {
+	if isEstimate {
+		return "~" + figure
+	}
+	return figure
+}

@@ -7,14 +7,15 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator"
 	"ottla/internal/host/network"
 	"ottla/internal/host/view"
+	"ottla/internal/observe/grouplag"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/handshake"
 	"ottla/internal/replica"
@@ -35,27 +36,19 @@ func NewMeter(v *view.View, replicas *replica.Set, peers *network.Peers) *Meter 
 // A Partition says how far a group has read a partition.
 type Partition struct {
 	ID        int32
-	Committed int64         // -1 if nothing was committed; below 0, all records count as unread
-	unread    int64         // offset of the first record that is yet to be read
-	finished  int64         // records behind unread that a share group is done with
-	Records   int64         // that are yet to be read; -1 if unknown
-	Age       time.Duration // of the first of them, 0 if there is none; -1 if unknown
+	Committed int64 // or [grouplag.NoCommit]
+	grouplag.Lag
 }
 
-const (
-	// forLags is the purpose of connections on which coordinators ask how far groups are.
-	forLags = "lags"
-	// maxAgesAsked is for how many ages a broker is asked at a time, in some 200 kB each way. With
-	// thousands of groups there may be more. Those are unknown, but all records are counted.
-	maxAgesAsked = 10_000
-)
+// forLags is the purpose of connections on which coordinators ask how far groups are.
+const forLags = "lags"
 
 // Groups returns how far groups have read their topics: by group, in the order of groups, and by
 // topic. A topic that is gone is left out. What this broker has a replica of, it knows by itself.
 // It asks the leaders of the other partitions, for all groups together. What they have not answered
 // when ctx ends is unknown.
 func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []map[string][]Partition {
-	img, elsewhere := m.view.Image(), map[int32]*leaderLags{}
+	img, elsewhere := m.view.Image(), map[int32][]remoteLag{}
 	out := make([]map[string][]Partition, len(groups))
 	for i, g := range groups {
 		out[i] = make(map[string][]Partition, len(g.Offsets))
@@ -66,99 +59,97 @@ func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []
 			}
 			lags := make([]Partition, 0, topic.PartitionCount()) // never grows: others point into it
 			for id, p := range topic.Partitions() {
-				l := Partition{ID: id, Committed: -1, Records: -1, Age: -1}
+				at := grouplag.Position{Topic: name, Partition: id, Committed: grouplag.NoCommit, Start: -1, End: -1}
 				if offset, committed := g.Offsets[name][id]; committed {
-					l.Committed, l.unread, l.finished = offset, offset, g.Finished[name][id]
+					at.Committed = offset
 				}
-				lags = append(lags, l)
-				if part, err := m.replicas.Get(topic.ID, id); err == nil && lags[len(lags)-1].measure(part) {
-					continue
+				isRemote := at.Committed != grouplag.NoCommit && !m.countHere(topic.ID, &at) && p.Leader != m.view.NodeID && p.Leader >= 0
+				finished := g.Finished[name][id]
+				if lags = append(lags, partitionAt(&at, finished)); isRemote {
+					elsewhere[p.Leader] = append(elsewhere[p.Leader], remoteLag{at, finished, &lags[len(lags)-1]})
 				}
-				if p.Leader == m.view.NodeID || p.Leader < 0 {
-					continue
-				}
-				if elsewhere[p.Leader] == nil {
-					elsewhere[p.Leader] = &leaderLags{peers: m.peers, leader: p.Leader}
-				}
-				elsewhere[p.Leader].lags = append(elsewhere[p.Leader].lags, remoteLag{name, &lags[len(lags)-1]})
 			}
 			out[i][name] = lags
 		}
 	}
 	var asking sync.WaitGroup
-	for _, l := range elsewhere {
-		asking.Go(func() { l.ask(ctx) })
+	for leader, lags := range elsewhere {
+		asking.Go(func() { peer{m.peers, leader}.measure(ctx, lags) })
 	}
 	asking.Wait()
 	return out
 }
 
-// measure compares the group's offset with a replica, and returns false if that cannot be read.
-func (l *Partition) measure(part *replica.Partition) bool {
-	if l.Committed < 0 {
-		l.unread = part.LogStartOffset()
-	}
-	age, err := part.Age(l.unread, true)
+// countHere sets the backlog of a position from this broker's replica, and reports whether one
+// serves.
+func (m *Meter) countHere(topic uuid.UUID, at *grouplag.Position) bool {
+	part, err := m.replicas.Get(topic, at.Partition)
 	if err != nil {
 		return false
 	}
-	l.Records = max(part.HighWatermark()-l.unread-l.finished, 0)
-	if l.Records == 0 && l.finished > 0 { // a leader of Apache stores the start offset late
-		l.Age = 0
-	} else if age.Known {
-		l.Age = age.Duration
+	backlog, err := part.Backlog(at.Committed, true)
+	if err == nil {
+		at.Backlog = &backlog
 	}
-	return true
+	return err == nil
 }
 
-// leaderLags are those that another broker can tell of.
-type leaderLags struct {
-	peers  *network.Peers
-	leader int32
-	lags   []remoteLag
+// partitionAt returns the lag at a position. finished are the offsets after it that a share group
+// is done with.
+func partitionAt(at *grouplag.Position, finished int64) Partition {
+	lag := at.Lag()
+	if finished > 0 {
+		lag = lag.OfQueue(lag.End - at.Committed - finished)
+	}
+	return Partition{at.Partition, at.Committed, lag}
 }
 
+// A remoteLag is a lag that another broker can tell of.
 type remoteLag struct {
-	topic string
-	*Partition
+	at       grouplag.Position
+	finished int64
+	result   *Partition
 }
 
-// ask fills in the lags. Records are counted by the offsets that any broker tells. Only one of
-// ottla knows ages.
-func (l *leaderLags) ask(ctx context.Context) {
-	all, uncommitted := map[topicpartition.ByName]bool{}, map[topicpartition.ByName]bool{}
-	for _, lag := range l.lags {
-		all[topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}] = true
-		if lag.Committed < 0 {
-			uncommitted[topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}] = true
+// A peer is a broker that this one asks.
+type peer struct {
+	peers *network.Peers
+	id    int32
+}
+
+// Request implements [kmsg.Requestor].
+func (l peer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return l.peers.CallBroker(ctx, l.id, forLags, req)
+}
+
+// measure fills in lags of partitions that the peer leads.
+func (l peer) measure(ctx context.Context, lags []remoteLag) {
+	all := map[topicpartition.ByName]bool{}
+	for i := range lags {
+		all[topicpartition.ByName{Topic: lags[i].at.Topic, Partition: lags[i].at.Partition}] = true
+	}
+	ranges := l.ranges(ctx, all)
+	var unread []*grouplag.Position
+	for i := range lags {
+		at := &lags[i].at
+		if r, known := ranges[topicpartition.ByName{Topic: at.Topic, Partition: at.Partition}]; known {
+			at.Start, at.End = r.Start, r.End
+		}
+		if at.HasUnread() {
+			unread = append(unread, at)
 		}
 	}
-	ends, starts := l.offsets(ctx, replica.LatestTimestamp, all), l.offsets(ctx, replica.EarliestTimestamp, uncommitted)
-	var waiting []remoteLag // those with unread records
-	for _, lag := range l.lags {
-		at := topicpartition.ByName{Topic: lag.topic, Partition: lag.ID}
-		end, known := ends[at]
-		if lag.Committed < 0 {
-			start, ok := starts[at]
-			lag.unread, known = start, known && ok
-		}
-		if !known {
-			continue
-		}
-		if lag.Records = max(end-lag.unread-lag.finished, 0); lag.Records > 0 {
-			waiting = append(waiting, lag)
-		} else {
-			lag.Age = 0
-		}
+	if len(unread) > 0 && l.hasAPI(ctx, protocol.DescribeLagKey) {
+		grouplag.AskBacklogs(ctx, l, unread)
 	}
-	if len(waiting) > 0 && l.hasAPI(ctx, protocol.DescribeLagKey) {
-		l.askAges(ctx, waiting[:min(len(waiting), maxAgesAsked)])
+	for i := range lags {
+		*lags[i].result = partitionAt(&lags[i].at, lags[i].finished)
 	}
 }
 
 // offsets asks for the first or the last offset of partitions. It leaves out those that the broker
 // does not lead any more.
-func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[topicpartition.ByName]bool) map[topicpartition.ByName]int64 {
+func (l peer) offsets(ctx context.Context, timestamp int64, of map[topicpartition.ByName]bool) map[topicpartition.ByName]int64 {
 	if len(of) == 0 {
 		return nil
 	}
@@ -175,7 +166,7 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[topicp
 		partition.Partition, partition.Timestamp = p.Partition, timestamp
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, partition)
 	}
-	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
+	answer, err := l.Request(ctx, req)
 	if err != nil {
 		return nil
 	}
@@ -191,40 +182,39 @@ func (l *leaderLags) offsets(ctx context.Context, timestamp int64, of map[topicp
 }
 
 // hasAPI reports whether the broker has one of ottla's private APIs.
-func (l *leaderLags) hasAPI(ctx context.Context, key int16) bool {
+func (l peer) hasAPI(ctx context.Context, key int16) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, protocol.OwnSoftware, "0"
-	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
+	answer, err := l.Request(ctx, req)
 	return err == nil && handshake.HasAPI(answer.(*kmsg.ApiVersionsResponse), key)
 }
 
-func (l *leaderLags) askAges(ctx context.Context, lags []remoteLag) {
-	req := new(protocol.DescribeLagRequest)
-	for _, lag := range lags { // those of a group and topic stand together
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != lag.topic {
-			req.Topics = append(req.Topics, protocol.DescribeLagRequestTopic{Topic: lag.topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, protocol.DescribeLagRequestPartition{Partition: lag.ID, Offset: lag.unread})
-	}
-	answer, err := l.peers.CallBroker(ctx, l.leader, forLags, req)
-	if err != nil {
-		return
-	}
-	for _, t := range answer.(*protocol.DescribeLagResponse).Topics { // in the order of the request
-		for _, p := range t.Partitions {
-			if len(lags) > 0 && p.ErrorCode == 0 && p.AgeMs >= 0 {
-				lags[0].Age = time.Duration(p.AgeMs) * time.Millisecond
-			}
-			lags = lags[min(1, len(lags)):]
+// TransactionalIDs returns the transactional ids of producers that have a transaction open, as far
+// as their coordinators have responded when ctx ends.
+func (m *Meter) TransactionalIDs(ctx context.Context, producers []int64) map[int64]string {
+	var (
+		asking sync.WaitGroup
+		mu     sync.Mutex
+		all    = map[int64]string{}
+	)
+	for b := range m.view.Image().Brokers() {
+		if !b.Fenced {
+			asking.Go(func() {
+				ids := grouplag.TransactionalIDs(ctx, peer{m.peers, b.ID}, producers)
+				mu.Lock()
+				defer mu.Unlock()
+				maps.Copy(all, ids)
+			})
 		}
 	}
+	asking.Wait()
+	return all
 }
 
 // Delayed returns the partitions in which a share group has delayed records, of those that another
 // broker leads. A broker that does not respond, or one of Apache Kafka, has none.
 func (m *Meter) Delayed(ctx context.Context, leader int32, group string) []protocol.DescribeQueuesResponsePartition {
-	if l := (leaderLags{peers: m.peers, leader: leader}); !l.hasAPI(ctx, protocol.DescribeQueuesKey) {
+	if l := (peer{m.peers, leader}); !l.hasAPI(ctx, protocol.DescribeQueuesKey) {
 		return nil
 	}
 	resp, err := m.peers.CallBroker(ctx, leader, forLags, &protocol.DescribeQueuesRequest{Group: group})

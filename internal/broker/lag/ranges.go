@@ -34,7 +34,7 @@ func (m *Meter) Ranges(ctx context.Context, partitions coordinator.MeasureLogs) 
 	)
 	for leader, led := range byLeader {
 		asking.Go(func() {
-			ranges := (&leaderLags{peers: m.peers, leader: leader}).ranges(ctx, led)
+			ranges := peer{m.peers, leader}.ranges(ctx, led)
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(all, ranges)
@@ -44,7 +44,7 @@ func (m *Meter) Ranges(ctx context.Context, partitions coordinator.MeasureLogs) 
 	return all
 }
 
-func (l *leaderLags) ranges(ctx context.Context, of map[topicpartition.ByName]bool) coordinator.LogRanges {
+func (l peer) ranges(ctx context.Context, of map[topicpartition.ByName]bool) coordinator.LogRanges {
 	starts, ends := l.offsets(ctx, replica.EarliestTimestamp, of), l.offsets(ctx, replica.LatestTimestamp, of)
 	ranges := coordinator.LogRanges{}
 	for at, end := range ends {

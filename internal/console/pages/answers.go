@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
+	"ottla/internal/observe/grouplag"
 	"ottla/internal/observe/health"
 )
 
@@ -107,11 +108,11 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	for _, g := range groups {
 		switch {
 		case g.Behind || g.Trend == Growing:
-			behind = append(behind, g.Name+" "+lagInWords(*g.LagSeconds, g.Trend))
+			behind = append(behind, g.Name+" "+lagInWords(g.Backlog, g.Trend))
 		case g.LagSeconds != nil && !isCurrent(g.LagSeconds) && g.Trend != Steady:
-			trailing = append(trailing, g.Name+" "+lagInWords(*g.LagSeconds, g.Trend))
+			trailing = append(trailing, g.Name+" "+lagInWords(g.Backlog, g.Trend))
 		}
-		if g.LagSeconds == nil && g.Lag != 0 && len(g.Topics) > 0 {
+		if g.LagSeconds == nil && g.Lag != 0 && g.hasCommits {
 			unknown++
 		}
 	}
@@ -130,9 +131,14 @@ func aboutGroups(groups []Group, missing bool) Answer {
 	return Answer{Text: "All groups keep up."}
 }
 
-// lagInWords returns the predicate of a sentence about a group. age is in seconds.
-func lagInWords(age float64, trend Trend) string {
-	duration := humanize.Duration(toDuration(age, time.Second))
+// ageInWords returns the age of a backlog, which must be known.
+func ageInWords(b admin.Backlog) string {
+	return humanize.Estimate(humanize.Duration(toDuration(*b.LagSeconds, time.Second)), b.LagEstimated)
+}
+
+// lagInWords returns the predicate of a sentence about a group whose age is known.
+func lagInWords(b admin.Backlog, trend Trend) string {
+	duration := ageInWords(b)
 	switch trend {
 	case Growing:
 		return "is falling behind (" + duration + " so far)"
@@ -143,12 +149,13 @@ func lagInWords(age float64, trend Trend) string {
 }
 
 func aboutGroup(g admin.GroupDetail, stuck []health.Stuck, trend Trend) Answer {
-	late, unknown := 0, 0
+	late, unknown, waitsLong := 0, 0, false
 	for _, p := range g.Partitions {
+		waitsLong = waitsLong || p.WaitsFor != nil && p.WaitsFor.OpenSeconds >= health.WaitsAfter.Seconds()
 		if isBehind(p.LagSeconds) {
 			late++
 		}
-		if p.Lag < 0 {
+		if p.Lag < 0 && (p.Committed != grouplag.NoCommit || p.End < 0) { // a quiet partition may never get a commit
 			unknown++
 		}
 	}
@@ -163,27 +170,31 @@ func aboutGroup(g admin.GroupDetail, stuck []health.Stuck, trend Trend) Answer {
 		return Answer{Text: "The group reads nothing yet."}
 	case g.Lag == 0 && unknown == 0:
 		return Answer{Text: "The group has no lag."}
+	case g.Lag < 0 && unknown == 0:
+		return Answer{Text: "The group has committed no offset yet, so its lag is unknown."}
 	case g.LagSeconds == nil:
 		return Answer{health.Warning, "The group's lag is unknown."}
+	case waitsLong:
+		return Answer{health.Warning, "The group " + g.WaitInWords() + "."}
 	case len(stuck) > 0:
 		first := stuck[0]
-		text := fmt.Sprintf("The group is %s behind. In partition %d of %s it does not get past offset %d", humanize.Duration(toDuration(*g.LagSeconds, time.Second)), first.Partition, first.Topic, first.Committed)
+		text := fmt.Sprintf("The group is %s behind. In partition %d of %s it does not get past offset %d", ageInWords(g.Backlog), first.Partition, first.Topic, first.Committed)
 		if more := len(stuck) - 1; more > 0 {
 			text += fmt.Sprintf(", and it is stuck in %s", humanize.Plural(more, "other partition"))
 		}
 		return Answer{health.Warning, text + "."}
 	case (late > 0 || trend == Growing) && len(g.Members) == 0:
-		return Answer{health.Warning, fmt.Sprintf("The group is %s behind, and has no members.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
+		return Answer{health.Warning, fmt.Sprintf("The group is %s behind, and has no members.", ageInWords(g.Backlog))}
 	case trend == Growing:
-		return Answer{health.Warning, "The group " + lagInWords(*g.LagSeconds, trend) + ": it reads less than is written."}
+		return Answer{health.Warning, "The group " + lagInWords(g.Backlog, trend) + ": it reads less than is written."}
 	case late > 0:
-		return Answer{health.Warning, fmt.Sprintf("The group %s, in %d of %s.", lagInWords(*g.LagSeconds, trend), late, humanize.Plural(len(g.Partitions), "partition"))}
+		return Answer{health.Warning, fmt.Sprintf("The group %s, in %d of %s.", lagInWords(g.Backlog, trend), late, humanize.Plural(len(g.Partitions), "partition"))}
 	case unknown > 0:
 		return Answer{health.Warning, fmt.Sprintf("The group's lag is unknown in %d of %s.", unknown, humanize.Plural(len(g.Partitions), "partition"))}
 	case trend != Steady && !isCurrent(g.LagSeconds):
-		return Answer{Text: "The group " + lagInWords(*g.LagSeconds, trend) + "."}
+		return Answer{Text: "The group " + lagInWords(g.Backlog, trend) + "."}
 	}
-	return Answer{Text: fmt.Sprintf("The group keeps up: %s behind.", humanize.Duration(toDuration(*g.LagSeconds, time.Second)))}
+	return Answer{Text: fmt.Sprintf("The group keeps up: %s behind.", ageInWords(g.Backlog))}
 }
 
 func aboutBrokers(rows []admin.Broker) Answer {

@@ -45,7 +45,7 @@ func describeWithin(ctx context.Context, rows int64, listed []kadm.ListedGroup,
 	}
 	for _, g := range rest {
 		all.undescribed[g.Group] = true
-		all.groups = append(all.groups, admin.GroupDetail{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator, Lag: -1})
+		all.groups = append(all.groups, admin.GroupDetail{Name: g.Group, Type: g.GroupType, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator, Backlog: admin.Backlog{Lag: -1}})
 	}
 	slices.SortFunc(all.groups, func(a, b admin.GroupDetail) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/auth"
+	"ottla/internal/observe/grouplag"
 	"ottla/internal/observe/health"
 )
 
@@ -23,13 +24,14 @@ type Groups struct {
 // A Group is a group in a line.
 type Group struct {
 	admin.Group
-	Topics     []string  `json:"topics" doc:"that it reads"`
-	Members    int       `json:"members"`
-	Lag        int64     `json:"lag" doc:"records behind, over all partitions whose lag is known; -1 if there is none"`
-	LagSeconds *float64  `json:"lag_seconds" doc:"age of the oldest unread record of all partitions; 0 if all is read, null if unknown"`
-	Behind     bool      `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
-	Trend      Trend     `json:"trend" doc:"of the group's lag: growing, steady or shrinking; empty if unknown"`
-	History    []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; see history for the times"`
+	Topics  []string `json:"topics" doc:"that it reads"`
+	Members int      `json:"members"`
+	admin.Backlog
+	Behind  bool      `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
+	Trend   Trend     `json:"trend" doc:"of the group's lag: growing, steady or shrinking; empty if unknown"`
+	History []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; see history for the times"`
+
+	hasCommits bool
 }
 
 // Groups lists the groups that the visitor may describe.
@@ -45,7 +47,8 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 		}
 		g, history := p.visibleGroup(whole)
 		page.Groups = append(page.Groups, Group{Group: admin.Group{Name: g.Name, Type: g.Type, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator},
-			Topics: topicsOf(&g), Members: len(g.Members), Lag: g.Lag, LagSeconds: g.LagSeconds, Behind: isBehind(g.LagSeconds), Trend: p.trend(&whole), History: history})
+			Topics: topicsOf(&g), Members: len(g.Members), Backlog: g.Backlog, Behind: isBehind(g.LagSeconds), Trend: p.trend(&whole), History: history,
+			hasCommits: slices.ContainsFunc(g.Partitions, func(p admin.GroupPartition) bool { return p.Committed != grouplag.NoCommit })})
 	}
 	slices.SortStableFunc(page.Groups, func(a, b Group) int { return -cmp.Compare(seconds(a.LagSeconds), seconds(b.LagSeconds)) })
 	page.Answer = aboutGroups(page.Groups, all.missing)
@@ -58,10 +61,16 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 	return page, nil
 }
 
-// visibleGroup returns a group without the topics that the visitor may not describe. The history is
-// of all topics, so it is empty if any was left out.
+// visibleGroup returns a group without the topics and transactional ids that the visitor may not
+// describe. The history is of all topics, so it is empty if any was left out.
 func (p *Pages) visibleGroup(whole admin.GroupDetail) (g admin.GroupDetail, history []float32) {
-	if g = whole.OnlyTopics(p.seesTopic); len(g.Partitions) < len(whole.Partitions) {
+	g = whole.OnlyTopics(p.seesTopic)
+	for i := range g.Partitions {
+		if t := g.Partitions[i].WaitsFor; t != nil && !p.rights.May(auth.Describe, auth.TransactionalID, t.TransactionalID) {
+			g.Partitions[i].WaitsFor = &admin.AwaitedTxn{ProducerID: t.ProducerID, OpenSeconds: t.OpenSeconds}
+		}
+	}
+	if len(g.Partitions) < len(whole.Partitions) {
 		return g, []float32{}
 	}
 	return g, p.history.ofGroup(g.Name)
@@ -115,6 +124,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 	}
 	g, history := p.visibleGroup(all.groups[i])
 	g.DeadLetters = p.countDeadLetters(ctx, name, g.DeadLetters)
+	g.Rebalances = p.rebalancesOf(ctx, name)
 	stuck := only(p.readers.Stuck(time.Now(), name), func(s health.Stuck) bool { return p.seesTopic(s.Topic) })
 	partitions := make([]GroupPartition, len(g.Partitions))
 	for i, history := range p.history.ofPartitions(&g) {
@@ -122,11 +132,36 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 	}
 	trend := p.trend(&all.groups[i])
 	answer := withDeadLetters(aboutGroup(g, stuck, trend), g.DeadLetters)
+	if churn, ok := p.churnOf(ctx, &g); ok {
+		answer = churn
+	}
 	for i := range g.BuiltInDeadLetters {
 		answer = withDeadLetters(answer, &g.BuiltInDeadLetters[i])
 	}
 	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: answer, Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
 		Timeline: p.history.timeline(), Trend: trend, Operations: p.operations(auth.Group, name, auth.Read, auth.Delete)}, nil
+}
+
+// rebalancesOf returns the latest rebalances of a group, or nil if they are unknown.
+func (p *Pages) rebalancesOf(ctx context.Context, name string) []admin.Rebalance {
+	one := []admin.GroupDetail{{Name: name}}
+	_ = p.ask().AddRebalances(ctx, one) // the page says that they are unknown
+	return one[0].Rebalances
+}
+
+// churnOf returns the problem of a group that keeps rebalancing, as its page's answer. That problem
+// names only the group and its members, so the visitor needs no permission on the cluster for it.
+func (p *Pages) churnOf(ctx context.Context, g *admin.GroupDetail) (_ Answer, ok bool) {
+	if len(g.Rebalances) == 0 {
+		return Answer{}, false
+	}
+	o, _ := remember(ctx, &p.memory, "overview", p.overview) // without it, the page still lists the rebalances
+	for _, problem := range o.Problems {
+		if problem.What == health.KeepsRebalancing(g.Name) {
+			return Answer{health.Warning, problem.What + ". " + problem.Means}, true
+		}
+	}
+	return Answer{}, false
 }
 
 // readings yields how far groups with members have read their partitions. It leaves out share
@@ -135,7 +170,7 @@ func readings(groups []admin.GroupDetail) iter.Seq[health.Reading] {
 	return func(yield func(health.Reading) bool) {
 		for _, g := range groups {
 			for _, p := range g.Partitions {
-				r := health.Reading{Group: g.Name, Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, Unread: p.Lag}
+				r := health.Reading{Group: g.Name, Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, Lag: p.GroupLag()}
 				if len(g.Members) > 0 && p.Committed >= 0 && p.Queue == nil && !yield(r) {
 					return
 				}

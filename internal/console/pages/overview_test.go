@@ -50,7 +50,7 @@ func TestVisibleProblems(t *testing.T) {
 
 func TestOverviewNamesLaggingGroups(t *testing.T) {
 	s := new(Source)
-	s.noteLagging([]admin.GroupDetail{{Name: "search", LagSeconds: new(1.0)}, {Name: "reports", LagSeconds: new(600.0)}})
+	s.noteLagging([]admin.GroupDetail{{Name: "search", Backlog: admin.Backlog{LagSeconds: new(1.0)}}, {Name: "reports", Backlog: admin.Backlog{LagSeconds: new(600.0)}}})
 	if got, want := s.For(Unrestricted).aboutLagging(), "The cluster is healthy, but group reports does not keep up."; got != want {
 		t.Errorf("the headline is %q, want %q", got, want)
 	}

@@ -114,7 +114,7 @@ func TestHistory(t *testing.T) {
 		h.addBrokers(begin.Add(time.Duration(steps)*step), []admin.BrokerLoad{{In: in, Cores: 1, P99: 2 * in}, {In: in, Cores: 1, P99: in}})
 	}
 	groups := func(steps int, lag float64) {
-		h.addGroups(begin.Add(time.Duration(steps)*step), []admin.GroupDetail{{Name: "g", LagSeconds: &lag, Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1, LagSeconds: &lag}}}})
+		h.addGroups(begin.Add(time.Duration(steps)*step), []admin.GroupDetail{{Name: "g", Backlog: admin.Backlog{LagSeconds: &lag}, Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1, Backlog: admin.Backlog{LagSeconds: &lag}}}}})
 	}
 	check := func(what string, got []float32, want ...float32) {
 		t.Helper()
@@ -150,9 +150,9 @@ func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	before, lag := size(), 1.0
 	for i := range 2 * maxGroups {
-		g := admin.GroupDetail{Name: fmt.Sprintf("a group with a name of some length %d", i), LagSeconds: &lag}
+		g := admin.GroupDetail{Name: fmt.Sprintf("a group with a name of some length %d", i), Backlog: admin.Backlog{LagSeconds: &lag}}
 		for partition := range int32(2 * maxPartitions / maxGroups) {
-			g.Partitions = append(g.Partitions, admin.GroupPartition{Topic: "a topic", Partition: partition, LagSeconds: &lag})
+			g.Partitions = append(g.Partitions, admin.GroupPartition{Topic: "a topic", Partition: partition, Backlog: admin.Backlog{LagSeconds: &lag}})
 		}
 		h.addGroups(time.Unix(1_800_000_000, 0), []admin.GroupDetail{g})
 	}
@@ -170,7 +170,7 @@ func TestStuck(t *testing.T) {
 	var readers health.Readers
 	begin := time.Unix(1_800_000_000, 0)
 	at := func(name string, members int) admin.GroupDetail {
-		return admin.GroupDetail{Name: name, Members: make([]admin.GroupMember, members), Partitions: []admin.GroupPartition{{Topic: "t", Partition: 3, Committed: 6, Lag: 2}}}
+		return admin.GroupDetail{Name: name, Members: make([]admin.GroupMember, members), Partitions: []admin.GroupPartition{{Topic: "t", Partition: 3, Committed: 6, Next: 6, Backlog: admin.Backlog{Lag: 2}}}}
 	}
 	end := begin.Add(health.StuckAfter)
 	for _, now := range []time.Time{begin, end} {
@@ -218,12 +218,12 @@ func TestAnswers(t *testing.T) {
 		{topic(partition(1, 1)), "critical 1 of 1 partition refuses writes with acks=all: too few replicas are in sync. Not in sync: broker 2 and broker 3."},
 		{topic(partition(-1, 1), partition(-1, 1)), "critical 2 of 2 partitions cannot be read or written: no leader responds. Not in sync: broker 2 and broker 3."},
 		{aboutTopics([]admin.Topic{{Name: "a", Offline: 1}, {Name: "b", UnderReplicated: 1}}), "critical Parts of a cannot be read or written."},
-		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, LagSeconds: ago(900), Behind: true}, {LagSeconds: ago(1)}}, false), "warning a is 15 minutes behind."},
+		{aboutGroups([]Group{{Group: admin.Group{Name: "a"}, Backlog: admin.Backlog{LagSeconds: ago(900)}, Behind: true}, {Backlog: admin.Backlog{LagSeconds: ago(1)}}}, false), "warning a is 15 minutes behind."},
 		{aboutGroups(nil, true), "warning Groups of brokers that do not respond are missing from this list."},
 		{aboutGroup(admin.GroupDetail{State: "NotReady", MissingTopics: []string{"a"}}, nil, ""), "warning The group cannot run: topic a is missing."},
-		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{LagSeconds: ago(3)}}}, nil, ""), "The group keeps up: 3.0 s behind."},
-		{aboutGroup(admin.GroupDetail{LagSeconds: ago(0), Partitions: []admin.GroupPartition{{LagSeconds: ago(0)}, {Lag: -1}}}, nil, ""), "warning The group's lag is unknown in 1 of 2 partitions."},
-		{aboutGroup(admin.GroupDetail{Lag: 2, LagSeconds: ago(3), Partitions: []admin.GroupPartition{{Lag: 2, LagSeconds: ago(3)}, {Lag: -1}}}, nil, ""), "warning The group's lag is unknown in 1 of 2 partitions."},
+		{aboutGroup(admin.GroupDetail{Backlog: admin.Backlog{Lag: 2, LagSeconds: ago(3)}, Partitions: []admin.GroupPartition{{Backlog: admin.Backlog{LagSeconds: ago(3)}}}}, nil, ""), "The group keeps up: 3.0 s behind."},
+		{aboutGroup(admin.GroupDetail{Backlog: admin.Backlog{LagSeconds: ago(0)}, Partitions: []admin.GroupPartition{{Backlog: admin.Backlog{LagSeconds: ago(0)}}, {Backlog: admin.Backlog{Lag: -1}}}}, nil, ""), "warning The group's lag is unknown in 1 of 2 partitions."},
+		{aboutGroup(admin.GroupDetail{Backlog: admin.Backlog{Lag: 2, LagSeconds: ago(3)}, Partitions: []admin.GroupPartition{{Backlog: admin.Backlog{Lag: 2, LagSeconds: ago(3)}}, {Backlog: admin.Backlog{Lag: -1}}}}, nil, ""), "warning The group's lag is unknown in 1 of 2 partitions."},
 		{aboutBrokers([]admin.Broker{{ID: 1, State: "up"}, {ID: 2, State: "fenced"}, {ID: 3, State: "silent"}}), "critical 1 of 3 brokers is in service. Out of service: broker 2 and broker 3."},
 		{aboutSettings([]Setting{{Setting: admin.Setting{Source: "file"}}, {Setting: admin.Setting{Source: "default"}}}, nil), "1 setting is set, the others have their defaults."},
 	} {

@@ -28,12 +28,11 @@ type Topic struct {
 
 // A Reader is a group as a topic sees it.
 type Reader struct {
-	Name       string   `json:"name"`
-	Members    int      `json:"members"`
-	Lag        int64    `json:"lag" doc:"records behind; -1 if unknown"`
-	LagSeconds *float64 `json:"lag_seconds" doc:"age of the oldest unread record; 0 if all is read, null if unknown"`
-	Behind     bool     `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
-	Trend      Trend    `json:"trend" doc:"of the group's lag: growing, steady or shrinking; empty if unknown"`
+	Name    string `json:"name"`
+	Members int    `json:"members"`
+	admin.Backlog
+	Behind bool  `json:"behind" doc:"lag_seconds is above the threshold for lagging groups"`
+	Trend  Trend `json:"trend" doc:"of the group's lag: growing, steady or shrinking; empty if unknown"`
 }
 
 // visibleTopics returns the topics that the visitor may describe.
@@ -86,18 +85,14 @@ func (p *Pages) readersByTopic(ctx context.Context) func(topic string) []Reader 
 
 // addReader adds a group to the readers of each topic that it reads.
 func addReader(byTopic map[string][]Reader, g *admin.GroupDetail, trend Trend) {
-	var r *Reader
-	for i, p := range g.Partitions { // sorted by topic
-		if i == 0 || p.Topic != g.Partitions[i-1].Topic {
-			readers := append(byTopic[p.Topic], Reader{Name: g.Name, Members: len(g.Members), Lag: -1, Trend: trend})
-			byTopic[p.Topic], r = readers, &readers[len(readers)-1]
+	for rest := g.Partitions; len(rest) > 0; { // sorted by topic
+		topic, n := rest[0].Topic, 1
+		for n < len(rest) && rest[n].Topic == topic {
+			n++
 		}
-		if p.Lag >= 0 {
-			r.Lag = max(r.Lag, 0) + p.Lag
-		}
-		if seconds(p.LagSeconds) > seconds(r.LagSeconds) {
-			r.LagSeconds, r.Behind = p.LagSeconds, isBehind(p.LagSeconds)
-		}
+		b := admin.TotalBacklog(rest[:n])
+		byTopic[topic] = append(byTopic[topic], Reader{Name: g.Name, Members: len(g.Members), Backlog: b, Behind: isBehind(b.LagSeconds), Trend: trend})
+		rest = rest[n:]
 	}
 }
 

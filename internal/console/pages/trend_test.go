@@ -37,9 +37,9 @@ func TestSlowGroup(t *testing.T) {
 		{"The group is 48 s behind.", "reports is 48 s behind."},
 		{"The group is falling behind (72 s so far): it reads less than is written.", "reports is falling behind (72 s so far)."},
 	} {
-		g := admin.GroupDetail{Name: "reports", Lag: int64(600 * (i + 1)), LagSeconds: new(float64(24 * (i + 1))), Members: []admin.GroupMember{{}}, Partitions: []admin.GroupPartition{{}}}
+		g := admin.GroupDetail{Name: "reports", Backlog: admin.Backlog{Lag: int64(600 * (i + 1)), LagSeconds: new(float64(24 * (i + 1)))}, Members: []admin.GroupMember{{}}, Partitions: []admin.GroupPartition{{}}}
 		p.history.addGroups(time.Unix(1e9, 0).Add(time.Duration(i)*step), []admin.GroupDetail{g})
-		row := Group{Group: admin.Group{Name: g.Name}, LagSeconds: g.LagSeconds, Trend: p.trend(&g)}
+		row := Group{Group: admin.Group{Name: g.Name}, Backlog: admin.Backlog{LagSeconds: g.LagSeconds}, Trend: p.trend(&g)}
 		if got := [2]string{aboutGroup(g, nil, row.Trend).Text, aboutGroups([]Group{row}, false).Text}; got != want {
 			t.Errorf("look %d: %q, want %q", i, got, want)
 		}

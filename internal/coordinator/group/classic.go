@@ -44,6 +44,8 @@ type classicGroup struct {
 	protocol     *string // nil unless in a generation
 	leader       *string // member id
 	generation   int32
+	// partitions is how many the subscribed topics had when the generation began or was loaded.
+	partitions int32
 
 	members map[string]*classicMember
 	order   []*classicMember  // the same members, in the order in which they came
@@ -152,6 +154,7 @@ func (g *classicGroup) startTimers() {
 		g.hear(mem)
 	}
 	if len(g.members) > g.m.settings.MaxSize || len(g.members) > 0 && g.leader == nil {
+		g.noteOwnCause("it exceeds group.max.size, or has no leader after it became a classic group")
 		g.prepareRebalance()
 	}
 }
@@ -374,6 +377,15 @@ func (g *classicGroup) findSubscribed() {
 		}
 	}
 	g.subscribed = topics
+	g.partitions = g.countPartitions()
+}
+
+// countPartitions returns how many partitions the subscribed topics have now.
+func (g *classicGroup) countPartitions() (n int32) {
+	for topic := range g.subscribed {
+		n += g.m.partitionCount(topic)
+	}
+	return n
 }
 
 // isSubscribed implements group. If the topics are unknown, a consumer may be reading any.

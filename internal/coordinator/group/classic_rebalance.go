@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/observe/rebalance"
 )
 
 // The life of a classic group's generation: prepareRebalance, until all members have joined or the
@@ -39,6 +41,7 @@ func (g *classicGroup) sessionExpired(id string) {
 		return
 	}
 	if mem, ok := g.members[id]; ok && !mem.waits() {
+		g.noteCause(rebalance.SessionTimeout, g.asCause(mem), nil)
 		g.removeMember(mem)
 		g.afterRemoval()
 	}
@@ -126,6 +129,7 @@ func (g *classicGroup) completeJoin() {
 	g.stopTimer(rebalanceTimer, "")
 	for _, mem := range slices.Clone(g.order) {
 		if mem.join == nil && mem.instanceID == nil {
+			g.noteLate(mem)
 			g.stopTimer(sessionTimer, mem.id)
 			g.remove(mem.id)
 		}
@@ -155,6 +159,12 @@ func (g *classicGroup) completeJoin() {
 		g.pendingSync[mem.id] = struct{}{}
 	}
 	g.setTimer(syncTimer, "", g.rebalanceTimeout())
+}
+
+// noteLate notes that a member is removed because it has let the rebalance timeout pass. Its session
+// is alive, so it sends heartbeats and does not poll.
+func (g *classicGroup) noteLate(mem *classicMember) {
+	g.noteCause(rebalance.PollTimeout, g.asCause(mem), nil)
 }
 
 // electLeader keeps the leader if it joined. Else it makes the first member that joined the
@@ -190,6 +200,7 @@ func (g *classicGroup) syncExpired() {
 	}
 	for _, mem := range slices.Clone(g.order) {
 		if _, ok := g.pendingSync[mem.id]; ok {
+			g.noteLate(mem)
 			g.removeMember(mem)
 		}
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -165,16 +166,20 @@ func (mem *consumerMember) stale() *kerr.Error {
 
 // hear notes a sign of life of a member: its session starts again.
 func (g *consumerGroup) hear(mem *consumerMember) {
-	timeout := g.timing().sessionTimeout
+	g.setTimer(sessionTimer, mem.id, g.sessionTimeoutOf(mem))
+}
+
+func (g *consumerGroup) sessionTimeoutOf(mem *consumerMember) time.Duration {
 	if mem.classic != nil {
-		timeout = ms(mem.classic.sessionTimeoutMs)
+		return ms(mem.classic.sessionTimeoutMs)
 	}
-	g.setTimer(sessionTimer, mem.id, timeout)
+	return g.timing().sessionTimeout
 }
 
 // fire implements group: a member let a timeout pass, and is out.
 func (g *consumerGroup) fire(t timer) {
 	if mem := g.members[t.member]; mem != nil {
+		g.noteCause(timeoutKind(t), g.asCause(mem), nil)
 		g.fence(mem)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/topicpartition"
+	"ottla/internal/observe/rebalance"
 )
 
 // Members with the classic protocol take part in a consumer group. JoinGroup gives them their
@@ -37,7 +38,7 @@ func (g *consumerGroup) join(op Op, req *kmsg.JoinGroupRequest) {
 	next := *before
 	next.clientID, next.clientHost = op.ClientID, op.ClientHost
 	next.takeOverClassic(req, &s)
-	changed := g.updateMember(before, &next, op)
+	changed := g.updateMember(before, &next, op, req.Reason)
 	g.computeTarget()
 	g.reconcile(id, g.m.ownedClassically(&s), changed)
 	now := g.members[id]
@@ -209,6 +210,7 @@ func (g *consumerGroup) leave(members []kmsg.LeaveGroupRequestMember) []int16 {
 	for i, named := range members {
 		mem, err := g.memberToLeave(named)
 		if codes[i] = codeOf(err); err == nil && !slices.Contains(leaving, mem) {
+			g.noteCause(rebalance.Left, g.asCause(mem), named.Reason)
 			leaving = append(leaving, mem)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/coordinator/pattern"
+	"ottla/internal/observe/rebalance"
 )
 
 // A refusalError is an error code with a message for the client.
@@ -140,7 +141,7 @@ func (m *Machine) heartbeatConsumer(op Op, req *kmsg.ConsumerGroupHeartbeatReque
 	next := *before
 	next.clientID, next.clientHost, next.classic = op.ClientID, op.ClientHost, nil
 	next.takeOver(req)
-	changed := g.updateMember(before, &next, op)
+	changed := g.updateMember(before, &next, op, nil)
 	g.computeTarget()
 	g.reconcile(id, owns, changed)
 	now := g.members[id]
@@ -336,9 +337,10 @@ func (g *consumerGroup) replaceStatic(old *consumerMember, id string) *consumerM
 
 // updateMember writes what is new about a member. It begins a new epoch of the group if the
 // subscription or the topics call for a new target. It reports whether the subscription changed.
-func (g *consumerGroup) updateMember(before, next *consumerMember, op Op) (changed bool) {
-	assignor := g.assignorName()
-	if g.members[next.id] == nil || !next.sameSubscription(before) {
+// reason is that of a member with the classic protocol.
+func (g *consumerGroup) updateMember(before, next *consumerMember, op Op, reason *string) (changed bool) {
+	assignor, isNew := g.assignorName(), g.members[next.id] == nil
+	if isNew || !next.sameSubscription(before) {
 		g.writeMember(next)
 	}
 	changed = !slices.Equal(before.topics, next.topics)
@@ -357,6 +359,14 @@ func (g *consumerGroup) updateMember(before, next *consumerMember, op Op) (chang
 	if !newEpoch && (changed || g.seen != g.m.imageSeq) {
 		g.seen = g.m.imageSeq
 		newEpoch = g.m.hashTopics(g.topics()) != g.metadataHash
+	}
+	switch {
+	case changed || isNew && newEpoch: // also if the epoch waits for the match of an expression
+		g.noteCause(joinOrChange(isNew), g.asCause(next), reason)
+	case g.assignorName() != assignor:
+		g.noteOwnCause("most of its members prefer another assignor")
+	case newEpoch:
+		g.noteTopicsChanged()
 	}
 	if newEpoch {
 		g.nextEpoch()
@@ -392,6 +402,7 @@ func (m *Machine) leaveConsumer(req *kmsg.ConsumerGroupHeartbeatRequest, resp *k
 	}
 	resp.MemberID, resp.MemberEpoch = &mem.id, req.MemberEpoch
 	if req.MemberEpoch == leaveEpoch {
+		g.noteCause(rebalance.Left, g.asCause(mem), nil)
 		g.fence(mem)
 		return nil
 	}

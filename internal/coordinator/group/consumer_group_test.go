@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -202,7 +204,8 @@ func TestSlowExpression(t *testing.T) {
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("a heartbeat took %v", took)
 	}
-	if len(out.Tasks) != 1 {
+	isReport := func(task any) bool { _, is := task.(*rebalance.Rebalance); return is }
+	if len(slices.DeleteFunc(out.Tasks, isReport)) != 1 {
 		t.Errorf("the tasks are %v, want one to match the expression", out.Tasks)
 	}
 }

@@ -115,6 +115,7 @@ func (m *Machine) matched(found Matched) {
 		}
 	}
 	if changed {
+		g.noteTopicsChanged()
 		g.nextEpoch()
 	}
 }

@@ -16,6 +16,8 @@ type group interface {
 	// status returns the group's Status without its id and its offsets.
 	status() Status
 	hasMembers() bool
+	// isRebalancing reports whether a member has yet to get its assignment of the latest epoch.
+	isRebalancing() bool
 	// membersBytes returns the group's running count of what its members take; see footprint.go.
 	membersBytes() *int64
 	// isUnused reports whether the group has no members and waits for none.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/observe/rebalance"
 )
 
 // joinGroup lets a member with the classic protocol into a group. Most answers wait until the next
@@ -158,9 +160,25 @@ func (g *classicGroup) joinKnown(op Op, req *kmsg.JoinGroupRequest) {
 	}
 	// An earlier JoinGroup that still waits came over a connection that the client has given up.
 	g.answerJoin(mem, joinAnswer{code: kerr.RebalanceInProgress.Code, member: mem.id})
+	topics := mem.protocols[0].topics
 	g.update(mem, req, &parked{g.m.ticket, req.Version})
+	g.noteRejoin(mem, topics, req.Reason)
 	delete(g.pendingSync, mem.id)
 	g.rebalanceOrCompleteJoin()
+}
+
+// noteRejoin notes why a member has joined again that had subscribed to these topics before. During a
+// rebalance all do, and that is no cause of it.
+func (g *classicGroup) noteRejoin(mem *classicMember, before topicList, reason *string) {
+	switch {
+	case g.usesConsumerProtocol() && mem.protocols[0].topics != before:
+		g.noteCause(rebalance.Subscription, g.asCause(mem), reason)
+	case g.state == statePreparingRebalance:
+	case g.subscribed != nil && g.countPartitions() != g.partitions:
+		g.noteTopicsChanged()
+	default:
+		g.noteCause(rebalance.Requested, g.asCause(mem), reason)
+	}
 }
 
 // joinNew adds a member.
@@ -177,6 +195,7 @@ func (g *classicGroup) joinNew(op Op, req *kmsg.JoinGroupRequest, id string) {
 		g.protocolType = new(req.ProtocolType)
 	}
 	g.add(mem)
+	g.noteCause(rebalance.Joined, g.asCause(mem), req.Reason)
 	g.setTimer(sessionTimer, id, newMemberJoinTimeout)
 	g.rebalanceOrCompleteJoin()
 }
@@ -204,9 +223,11 @@ func (g *classicGroup) joinStaticAgain(req *kmsg.JoinGroupRequest, old *classicM
 	case statePreparingRebalance:
 		g.maybeCompleteJoin()
 	case stateCompletingRebalance:
+		g.noteCause(rebalance.Joined, g.asCause(mem), req.Reason)
 		g.prepareRebalance() // the leader may be assigning partitions to the old id
 	case stateStable:
 		if g.selectProtocol() != *g.protocol {
+			g.noteCause(rebalance.Joined, g.asCause(mem), req.Reason)
 			g.prepareRebalance()
 			return
 		}

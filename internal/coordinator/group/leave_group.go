@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/observe/rebalance"
 )
 
 // leaveGroup removes members. Requests of versions 0 to 2 name one, later ones several. An
@@ -59,6 +61,7 @@ func (g *classicGroup) leaveOne(named kmsg.LeaveGroupRequestMember) *kerr.Error 
 		if !ok {
 			return kerr.UnknownMemberID
 		}
+		g.noteCause(rebalance.Left, g.asCause(g.members[id]), named.Reason)
 		g.removeMember(g.members[id])
 		return nil
 	}
@@ -70,6 +73,7 @@ func (g *classicGroup) leaveOne(named kmsg.LeaveGroupRequestMember) *kerr.Error 
 	if err != nil {
 		return err
 	}
+	g.noteCause(rebalance.Left, g.asCause(mem), named.Reason)
 	g.removeMember(mem)
 	return nil
 }

@@ -11,6 +11,7 @@
 //   - share.go, share_target.go, share_state.go: groups whose members share partitions (KIP-932)
 //   - streams.go, streams_target.go, streams_reconcile.go: applications of Kafka Streams, whose
 //     tasks the coordinator assigns (KIP-1071)
+//   - rebalances.go: reports of when and why groups of any type have rebalanced
 //   - offsets.go: committed offsets, of groups of any type
 //   - expire.go, unread.go: when offsets expire
 //   - packed.go: groups without members, in little memory
@@ -45,6 +46,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -60,7 +62,8 @@ type Op struct {
 	// MayDescribe says whether the client may see a topic that its regular expression matches;
 	// nil: it may see all.
 	MayDescribe func(topic string) bool
-	// Caller stands for the client in a task that needs its rights. The machine only passes it on.
+	// Caller stands for the client in a task that needs its rights. It is comparable, and the same for
+	// the requests of one connection. The machine only passes it on.
 	Caller any
 
 	matched Matched // see Match
@@ -94,10 +97,11 @@ type Machine struct {
 	digests     map[uuid.UUID]topicDigest // of topics, by id, that hashTopics has needed
 	newID       func() uuid.UUID
 
-	// now, ticket, sender and out are of the running step.
+	// now, ticket, sender, caller and out are of the running step.
 	now    time.Time
 	ticket runner.Ticket
 	sender sender
+	caller any // see Op.Caller
 	out    runner.Output
 
 	timers        runner.Timers[timer]
@@ -110,6 +114,7 @@ type Machine struct {
 	offsets       offsets
 	kept          []keptGroup // the oldest first
 	charges       charges
+	rebalances    rebalances
 	joining       map[*TxnOffsetCommit]*joining // commits that wait for the coordinator of their transaction
 }
 
@@ -118,7 +123,7 @@ func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Mach
 	m := &Machine{
 		settings: newSettings(c), image: img, imageSeq: 1, topicsSince: img.Offset, digests: map[uuid.UUID]topicDigest{},
 		newID: uuid.Random, active: map[string]group{}, packed: map[string]packedGroup{},
-		offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true,
+		offsets: newOffsets(), joining: map[*TxnOffsetCommit]*joining{}, writable: true, rebalances: rebalances{open: map[string]*rebalance.Rebalance{}},
 		deletedShares: deletedShareGroups{}, charges: charges{account: account, byGroup: map[string]*charge{}, inTxns: map[string]int64{}},
 	}
 	m.imageChanged(false)
@@ -139,7 +144,7 @@ func New(img *metadata.Image, c *config.Config, account *capacity.Account) *Mach
 // An OffsetFetch has the form of version 8 and up, with Groups. A topic that a request names by id
 // has its name filled in, and a topic of an OffsetCommit also its id.
 func (m *Machine) Step(now time.Time, t runner.Ticket, op Op) runner.Output {
-	m.now, m.ticket, m.sender = now, t, sender{op.Principal, op.ClientID, op.ClientHost}
+	m.now, m.ticket, m.sender, m.caller = now, t, sender{op.Principal, op.ClientID, op.ClientHost}, op.Caller
 	switch req := op.Request.(type) {
 	case *kmsg.JoinGroupRequest:
 		m.joinGroup(op, req)
@@ -289,6 +294,7 @@ func (m *Machine) writeRecord(r runner.Record) {
 	} else {
 		r.Headers = append(r.Headers, owner...)
 	}
+	m.rebalances.noteChange(id)
 	m.out.Records = append(m.out.Records, r)
 	m.replay(r.Key, r.Value, r.Txn)
 }
@@ -306,9 +312,10 @@ func (m *Machine) answer(t runner.Ticket, response any) {
 
 // take returns the output of the running step.
 func (m *Machine) take() runner.Output {
+	m.reportRebalances()
 	m.chargeTouched(true)
 	out := m.out
-	m.out = runner.Output{}
+	m.out, m.caller = runner.Output{}, nil
 	return out
 }
 

@@ -170,5 +170,6 @@ func (g *consumerGroup) downgrade() {
 	for _, mem := range next.order {
 		next.hear(mem)
 	}
+	next.noteOwnCause("it has become a classic group, since all its members use that protocol")
 	next.prepareRebalance()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -121,10 +122,11 @@ func (g *shareGroup) stopTimers() {
 }
 
 // fire implements group: the session of a member is over.
-func (g *shareGroup) fire(t timer) { g.fence(t.member) }
+func (g *shareGroup) fire(t timer) { g.fence(t.member, rebalance.SessionTimeout) }
 
 // fence takes a member out. Apache's replay insists on this order of tombstones.
-func (g *shareGroup) fence(member string) {
+func (g *shareGroup) fence(member string, why rebalance.Kind) {
+	g.noteCause(why, g.asCause(member), nil)
 	g.stopTimer(sessionTimer, member)
 	g.m.tombstone(&records.ShareGroupCurrentMemberAssignmentKey{GroupID: g.id, MemberID: member})
 	g.m.tombstone(&records.ShareGroupTargetAssignmentMemberKey{GroupID: g.id, MemberID: member})

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -20,7 +21,7 @@ func (m *Machine) shareGroupHeartbeat(op Op, req *kmsg.ShareGroupHeartbeatReques
 	switch {
 	case err != nil:
 	case req.MemberEpoch == leaveEpoch:
-		g.fence(req.MemberID)
+		g.fence(req.MemberID, rebalance.Left)
 		resp.MemberID, resp.MemberEpoch = &req.MemberID, leaveEpoch
 	default:
 		err = g.beat(op, req, resp)
@@ -108,7 +109,8 @@ func (g *shareGroup) beat(op Op, req *kmsg.ShareGroupHeartbeatRequest, resp *kms
 // updateMember writes what is new about a member, and reports whether its subscription changed.
 func (g *shareGroup) updateMember(op Op, req *kmsg.ShareGroupHeartbeatRequest) (changed bool) {
 	var before records.ShareGroupMemberMetadataValue
-	if mem := g.members[req.MemberID]; mem != nil {
+	mem := g.members[req.MemberID]
+	if mem != nil {
 		before = mem.ShareGroupMemberMetadataValue
 	}
 	next := before
@@ -123,6 +125,9 @@ func (g *shareGroup) updateMember(op Op, req *kmsg.ShareGroupHeartbeatRequest) (
 	if changed || !same(before.RackID, next.RackID) || before.ClientID != next.ClientID || before.ClientHost != next.ClientHost {
 		g.m.write(&records.ShareGroupMemberMetadataKey{GroupID: g.id, MemberID: req.MemberID}, &next, 0)
 	}
+	if changed {
+		g.noteCause(joinOrChange(mem == nil), g.asCause(req.MemberID), nil)
+	}
 	return changed
 }
 
@@ -134,6 +139,9 @@ func (g *shareGroup) followTopics(subscriptionChanged bool) {
 	}
 	g.seen = g.m.imageSeq
 	if subscriptionChanged || g.m.hashTopics(g.subscribed()) != g.metadataHash || g.epoch <= g.assignmentEpoch && g.hasUnassigned() {
+		if !subscriptionChanged && g.m.rebalances.open[g.id] == nil { // else partitions have become ready for that rebalance
+			g.noteTopicsChanged()
+		}
 		g.nextEpoch()
 	}
 	g.noteSubscriptions(g.subscribed())

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator/streams"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -176,7 +177,7 @@ func (g *streamsGroup) fire(t timer) {
 		g.updateEpoch(false)
 		g.computeTarget()
 	} else if g.members[t.member] != nil {
-		g.fence(t.member)
+		g.fence(t.member, timeoutKind(t))
 	}
 }
 
@@ -202,7 +203,8 @@ func (g *streamsGroup) stopTimersOf(member string) {
 }
 
 // fence takes a member out.
-func (g *streamsGroup) fence(id string) {
+func (g *streamsGroup) fence(id string, why rebalance.Kind) {
+	g.noteCause(why, g.asCause(g.members[id]), nil)
 	g.deleteMember(id)
 	g.nextEpoch(g.record)
 	g.endShutdown()

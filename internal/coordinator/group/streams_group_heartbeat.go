@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator/streams"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol/records"
 )
 
@@ -233,7 +234,7 @@ func (g *streamsGroup) release(mem *streamsMember, b *streamsBeat) {
 		g.shutdownBy = cmp.Or(g.shutdownBy, mem.id)
 	}
 	if b.MemberEpoch == leaveEpoch {
-		g.fence(mem.id)
+		g.fence(mem.id, rebalance.Left)
 		return
 	}
 	g.stopTimer(rebalanceTimer, mem.id)
@@ -250,7 +251,14 @@ func (g *streamsGroup) serve(b *streamsBeat) {
 		g.writeMember(id, next)
 	}
 	g.hear(b)
-	g.updateEpoch(isNew || !samePlace(next, was) || g.hasWarmedUp(id))
+	isMoved := isNew || !samePlace(next, was)
+	isWarm := !isMoved && g.hasWarmedUp(id)
+	if isMoved { // only a restart changes a member's process, rack, tags or topology
+		g.noteCause(rebalance.Joined, g.asCause(g.members[id]), nil)
+	} else if isWarm {
+		g.noteOwnCause("a warm-up task has caught up")
+	}
+	g.updateEpoch(isMoved || isWarm)
 	g.computeTarget()
 	from := before.holding
 	if b.MemberEpoch == 0 && next.ProcessID != was.ProcessID {

@@ -76,6 +76,7 @@ func (m *Machine) partitionCount(topic string) int32 {
 }
 
 // updateEpoch begins a new epoch if the topics or the settings have changed, or if force is set.
+// Then the caller has noted the cause.
 func (g *streamsGroup) updateEpoch(force bool) {
 	view, next := g.look(), g.record
 	next.MetadataHash, next.LastAssignmentConfigs, next.ValidatedTopologyEpoch = view.hash, view.recorded, -1
@@ -84,6 +85,11 @@ func (g *streamsGroup) updateEpoch(force bool) {
 	}
 	if force || view.hash != g.metadataHash || next.ValidatedTopologyEpoch != g.record.ValidatedTopologyEpoch ||
 		!slices.Equal(view.recorded, g.record.LastAssignmentConfigs) {
+		if !force && view.hash != g.metadataHash {
+			g.noteTopicsChanged()
+		} else if !force {
+			g.noteOwnCause("its settings have changed")
+		}
 		g.nextEpoch(next)
 	}
 }

@@ -104,6 +104,7 @@ func (g *classicGroup) assign(assignments []kmsg.SyncGroupRequestGroupAssignment
 		code = kerr.UnknownServerError.Code
 	}
 	if code != 0 {
+		g.noteOwnCause("the assignment of its leader is too large to be stored")
 		g.answerSyncs(func(*classicMember) syncAnswer { return syncAnswer{code: code} })
 		g.prepareRebalance()
 		return

@@ -16,29 +16,31 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
 // A world is a machine in virtual time with the log of its records.
 type world struct {
-	t        tester
-	machine  *Machine
-	log      []runner.Record // as decoded from their bytes
-	shadow   *Machine        // has replayed the log and does nothing else
-	lose     bool            // the records of the next request cannot be appended
-	now      time.Time
-	ids      uint32
-	topicIDs byte
-	tickets  runner.Ticket
-	image    *metadata.Image
-	config   *config.Config
-	started  map[runner.Ticket]kmsg.Request
-	topics   map[string]int32 // partitions by topic
-	ofTopic  map[string]uuid.UUID
-	ranges   map[string]LogRange // by partition, such as t-0; the others are empty
-	offline  bool                // no leader responds
-	evicted  []string            // groups, as they were reported
+	t          tester
+	machine    *Machine
+	log        []runner.Record // as decoded from their bytes
+	shadow     *Machine        // has replayed the log and does nothing else
+	lose       bool            // the records of the next request cannot be appended
+	now        time.Time
+	ids        uint32
+	topicIDs   byte
+	tickets    runner.Ticket
+	image      *metadata.Image
+	config     *config.Config
+	started    map[runner.Ticket]kmsg.Request
+	topics     map[string]int32 // partitions by topic
+	ofTopic    map[string]uuid.UUID
+	ranges     map[string]LogRange    // by partition, such as t-0; the others are empty
+	offline    bool                   // no leader responds
+	evicted    []string               // groups, as they were reported
+	rebalances []*rebalance.Rebalance // likewise
 }
 
 // A tester is a *testing.T or a *rapid.T.
@@ -144,6 +146,8 @@ func (w *world) take(out runner.Output) []runner.Answer {
 				result = t.Run(nil)
 			case MeasureLogs:
 				result = w.rangesOf(t)
+			case *rebalance.Rebalance:
+				w.rebalances = append(w.rebalances, t)
 			case ReportEvicted:
 				w.evicted = append(w.evicted, t.Groups...)
 			}

@@ -17,7 +17,7 @@ func (r *Reporter) BrokerMetrics() (summaries, partitions []prometheus.Collector
 		newCollector(s.collectTopics, topicSize),
 		newCollector(s.collectUsage, userLoad.requests, userLoad.bytes, userLoad.throttled,
 			clientLoad.requests, clientLoad.bytes, clientLoad.throttled, fetchedByRack, storedByPrefix),
-		newCollector(s.collectGroups, groupMembers, groupState, groupRebalances, groupLagRecords, groupLagSeconds),
+		newCollector(s.collectGroups, groupMembers, groupState, groupRebalances, groupLagRecords, groupLagSeconds, groupLagEstimated),
 		newCollector(s.collectTransactions, txnOpen, txnEnding, txnOldest, txnEnded),
 		newCollector(s.collectMirrors, mirrorState, mirrorCopied, mirrorLagRecords, mirrorLagSeconds, mirrorLagRatio, mirrorPartitions, mirrorProblems, mirrorLinkProblems),
 		newCollector(s.collectTables, tableLagRecords, tableLagSeconds, tableRows, tableFiles, tableBytes, tableStored, tableUndecoded, tableExtra, tablePaused),

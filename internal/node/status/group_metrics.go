@@ -12,6 +12,7 @@ import (
 	"ottla/internal/broker/lag"
 	"ottla/internal/coordinator"
 	"ottla/internal/coordinator/share"
+	"ottla/internal/observe/grouplag"
 )
 
 var (
@@ -21,11 +22,13 @@ var (
 	groupRebalances = prometheus.NewDesc("ottla_group_rebalances_total",
 		"Rebalances of a group since it was created: the generation of a classic group, the epoch of any other.", []string{"group"}, nil)
 	groupLagRecords = prometheus.NewDesc("ottla_group_lag_records",
-		"Records that a group has yet to read of a topic. Reported by the group's coordinator, if the leaders of all partitions respond to it.",
+		"Records that a group can still read of a topic, in the partitions for which it has committed an offset. Reported by the group's coordinator, if the leaders of all partitions respond to it.",
 		[]string{"group", "topic"}, nil)
 	groupLagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
 		"Age of the oldest record of a topic that a group has yet to read, over all partitions; 0 if it has read all.",
 		[]string{"group", "topic"}, nil)
+	groupLagEstimated = prometheus.NewDesc("ottla_group_lag_estimated",
+		"1 if ottla_group_lag_records or ottla_group_lag_seconds of a group and topic is an estimate, else 0.", []string{"group", "topic"}, nil)
 )
 
 // groupsWait is how long a scrape waits for the group coordinator, and for the leaders of
@@ -89,7 +92,7 @@ func (s source) addShareOffsets(ctx context.Context, groups []coordinator.GroupS
 // The number of series for each group, and for each topic that it reads.
 const (
 	groupSeries = 3
-	topicSeries = 2
+	topicSeries = 3
 )
 
 func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, lags map[string][]lag.Partition) {
@@ -97,9 +100,7 @@ func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, l
 	metrics <- prometheus.MustNewConstMetric(groupState, prometheus.GaugeValue, 1, g.Group, g.State)
 	metrics <- prometheus.MustNewConstMetric(groupRebalances, prometheus.CounterValue, float64(g.Rebalances), g.Group)
 	for topic, partitions := range lags {
-		if total, ok := sum(partitions); ok {
-			total.collect(metrics, g.Group, topic)
-		}
+		collectLag(metrics, sum(partitions), g.Group, topic)
 	}
 }
 
@@ -107,17 +108,13 @@ func collectGroup(metrics chan<- prometheus.Metric, g coordinator.GroupStatus, l
 // decrease when a group is deleted.
 func (s source) collectOthers(ctx context.Context, metrics chan<- prometheus.Metric, groups []coordinator.GroupStatus) {
 	members, states := 0, map[string]int{}
-	var all groupLag
-	known := false
+	all := grouplag.NoTotal()
 	for batch, lags := range s.lagBatches(ctx, groups) {
 		for i, g := range batch {
 			members += g.Members
 			states[g.State]++
 			for _, partitions := range lags[i] {
-				if total, ok := sum(partitions); ok {
-					all.add(total)
-					known = true
-				}
+				all.Add(sum(partitions))
 			}
 		}
 	}
@@ -125,42 +122,33 @@ func (s source) collectOthers(ctx context.Context, metrics chan<- prometheus.Met
 	for state, n := range states {
 		metrics <- prometheus.MustNewConstMetric(groupState, prometheus.GaugeValue, float64(n), other, state)
 	}
-	if known {
-		all.collect(metrics, other, other)
-	}
+	collectLag(metrics, all, other, other)
 }
 
 // other stands for the groups and topics beyond ottla.metrics.max.series. No
 // topic can have this name.
 const other = "(other)"
 
-// A groupLag is how far a group is behind in a topic.
-type groupLag struct {
-	records int64
-	age     time.Duration
-	timed   bool // the age of some partition is known
-}
-
-func (l *groupLag) add(more groupLag) {
-	l.records += more.records
-	l.age, l.timed = max(l.age, more.age), l.timed || more.timed
-}
-
-func (l groupLag) collect(metrics chan<- prometheus.Metric, group, topic string) {
-	metrics <- prometheus.MustNewConstMetric(groupLagRecords, prometheus.GaugeValue, float64(l.records), group, topic)
-	if l.timed {
-		metrics <- prometheus.MustNewConstMetric(groupLagSeconds, prometheus.GaugeValue, l.age.Seconds(), group, topic)
+func collectLag(metrics chan<- prometheus.Metric, l grouplag.Total, group, topic string) {
+	if l.Records < 0 {
+		return
+	}
+	metrics <- prometheus.MustNewConstMetric(groupLagRecords, prometheus.GaugeValue, float64(l.Records), group, topic)
+	metrics <- prometheus.MustNewConstMetric(groupLagEstimated, prometheus.GaugeValue, flag(l.RecordsEstimated || l.AgeEstimated), group, topic)
+	if l.Age >= 0 {
+		metrics <- prometheus.MustNewConstMetric(groupLagSeconds, prometheus.GaugeValue, l.Age.Seconds(), group, topic)
 	}
 }
 
-// sum adds up the partitions of a topic. ok is false if one is unknown, because a partial sum would
-// mislead.
-func sum(partitions []lag.Partition) (total groupLag, ok bool) {
+// sum adds up the partitions of a topic that have a committed offset. The total is unknown if the
+// lag of one of them is, because a partial sum would mislead.
+func sum(partitions []lag.Partition) grouplag.Total {
+	total := grouplag.NoTotal()
 	for _, p := range partitions {
-		if p.Records < 0 {
-			return total, false
+		if p.Records < 0 && p.Committed != grouplag.NoCommit {
+			return grouplag.NoTotal()
 		}
-		total.add(groupLag{p.Records, max(p.Age, 0), p.Age >= 0})
+		total.Add(p.Total())
 	}
-	return total, true
+	return total
 }

@@ -150,6 +150,7 @@ func (r *Reporter) facts() health.Facts {
 		if late := r.late.Load(); late != nil {
 			f.Late = *late
 		}
+		f.Churns = r.Rebalances.Churns(time.Now())
 		if f.Unheard {
 			f.Led = r.worseThan(img)
 		}

@@ -107,16 +107,17 @@ func (s source) collectLed(metrics chan<- prometheus.Metric, status *replica.Rep
 	gauge := func(d *prometheus.Desc, value float64) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, status.Topic(), partition)
 	}
-	flag := func(set bool) float64 {
-		if set {
-			return 1
-		}
-		return 0
-	}
 	gauge(partitionStart, float64(status.LogStartOffset()))
 	gauge(partitionEnd, float64(status.HighWatermark()))
 	gauge(partitionPreferred, flag(topic.Partition(status.ID()).Replicas[0] == s.view.NodeID))
 	gauge(partitionUnderReplicated, flag(status.InSync() < status.Replicas()))
+}
+
+func flag(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 // memoryPerGroupPartition is for how many bytes of the memory limit one partition of a group gets
@@ -132,13 +133,13 @@ func (s source) collectGroupPartitions(metrics chan<- prometheus.Metric) {
 	groups = firstGroups(s.view.Image(), groups[:named], s.view.MemoryLimit()/memoryPerGroupPartition)
 	for i, topics := range s.Lags.Groups(ctx, groups) {
 		for topic, partitions := range topics {
-			_, known := sum(partitions)
+			known := sum(partitions).Records >= 0
 			for _, p := range partitions {
 				labels := []string{groups[i].Group, topic, strconv.Itoa(int(p.ID))}
 				if p.Committed != -1 {
 					metrics <- prometheus.MustNewConstMetric(groupOffset, prometheus.GaugeValue, float64(p.Committed), labels...)
 				}
-				if known {
+				if known && p.Records >= 0 {
 					metrics <- prometheus.MustNewConstMetric(groupPartitionLag, prometheus.GaugeValue, float64(p.Records), labels...)
 				}
 			}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -16,6 +17,14 @@ import (
 // come more rarely.
 const groupsShare = 0.02
 
+// maxWorkPerPartition is more than a look at one group or partition can take. Any further time is
+// the wait for a broker that does not respond, which must not put off the next look.
+const maxWorkPerPartition = 200 * time.Microsecond
+
+// waitingInterval is the time between looks while a group waits for a transaction, so that the
+// problem begins and ends within seconds of the wait.
+const waitingInterval = 2 * time.Second
+
 // WatchGroups finds the groups that are late, of those that this broker coordinates, until ctx
 // ends.
 func (r *Reporter) WatchGroups(ctx context.Context) error {
@@ -23,26 +32,65 @@ func (r *Reporter) WatchGroups(ctx context.Context) error {
 	delays := delaysSeen{}
 	for next := time.Second; sleep.For(ctx, next) == nil; { // soon after the start: a restart lets no group catch up
 		began := time.Now()
-		r.late.Store(new(readers.Look(began, r.readings(ctx, delays))))
-		next = max(lookInterval, time.Duration(float64(time.Since(began))/groupsShare))
+		readings, size := r.readings(ctx, delays)
+		late := readers.Look(began, readings)
+		took := min(time.Since(began), time.Duration(size)*maxWorkPerPartition)
+		r.nameTransactions(ctx, late)
+		r.late.Store(&late)
+		if next = lookInterval; readers.HasWaits() {
+			next = waitingInterval
+		}
+		next = max(next, time.Duration(float64(took)/groupsShare))
 	}
 	return ctx.Err()
+}
+
+// nameTransactions sets the ids of the transactions for which groups wait. A coordinator has to go
+// through all its ids to find one, so those of the last look are not asked for again.
+func (r *Reporter) nameTransactions(ctx context.Context, late []health.LateGroup) {
+	ids := map[int64]string{}
+	if before := r.late.Load(); before != nil {
+		for _, g := range *before {
+			if g.Wait != nil {
+				ids[g.Wait.ProducerID] = g.Wait.TransactionalID
+			}
+		}
+	}
+	var unknown []int64
+	for _, g := range late {
+		if g.Wait != nil && g.Wait.ProducerID >= 0 && ids[g.Wait.ProducerID] == "" {
+			unknown = append(unknown, g.Wait.ProducerID)
+		}
+	}
+	if len(unknown) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, groupsWait)
+		defer cancel()
+		maps.Copy(ids, r.Lags.TransactionalIDs(ctx, unknown))
+	}
+	for _, g := range late {
+		if g.Wait != nil {
+			g.Wait.TransactionalID = ids[g.Wait.ProducerID]
+		}
+	}
 }
 
 // readings yields how far groups have read the partitions that they are reading. It leaves out
 // those for which nothing was committed. Many clients commit nothing before they have read a
 // record, and a group that began at the end of a partition does not miss what is before. It also
 // leaves out the offsets that a mirror commits: their consumers run at the source. And it leaves
-// out the progress of replays, which no consumer is to advance.
-func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield func(health.Reading) bool) {
+// out the progress of replays, which no consumer is to advance. size is how many groups and
+// partitions it has looked at.
+func (r *Reporter) readings(ctx context.Context, delays delaysSeen) (_ iter.Seq[health.Reading], size int) {
 	ctx, cancel := context.WithTimeout(ctx, groupsWait)
 	defer cancel()
-	groups := slices.DeleteFunc(r.Groups.Survey(ctx), func(g coordinator.GroupStatus) bool { return len(g.Reads) == 0 })
+	groups := r.Groups.Survey(ctx)
+	size = len(groups)
+	groups = slices.DeleteFunc(groups, func(g coordinator.GroupStatus) bool { return len(g.Reads) == 0 })
 	r.addShareOffsets(ctx, groups)
 	var lags []map[string][]lag.Partition
 	for batch, ofBatch := range r.lagBatches(ctx, groups) {
 		r.noteDelays(ctx, batch, ofBatch, delays)
-		dropUncommitted(ofBatch)
+		size += dropUncommitted(ofBatch)
 		lags = append(lags, ofBatch...)
 	}
 	img := r.view.Image()
@@ -53,7 +101,7 @@ func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield f
 			}
 			for topic := range g.Reads {
 				for _, p := range lags[i][topic] {
-					reading := health.Reading{Group: g.Group, Topic: topic, Partition: p.ID, Committed: p.Committed, Unread: p.Records, Age: max(p.Age, 0)}
+					reading := health.Reading{Group: g.Group, Topic: topic, Partition: p.ID, Committed: p.Committed, Lag: p.Lag}
 					_, delayed := delays[groupPartition{g.Group, topic, p.ID}]
 					mirror := copyingMirror(img, topic, p.ID)
 					copied := g.Members == 0 && mirror != nil && mirror.Offsets
@@ -63,18 +111,21 @@ func (r *Reporter) readings(ctx context.Context, delays delaysSeen) func(yield f
 				}
 			}
 		}
-	}
+	}, size
 }
 
-// dropUncommitted removes the partitions without a committed offset, and frees their memory.
-func dropUncommitted(lags []map[string][]lag.Partition) {
+// dropUncommitted removes the partitions without a committed offset, and frees their memory. It
+// returns how many partitions there were.
+func dropUncommitted(lags []map[string][]lag.Partition) (before int) {
 	for _, topics := range lags {
 		for topic, all := range topics {
+			before += len(all)
 			if rest := slices.DeleteFunc(all, func(p lag.Partition) bool { return p.Committed < 0 }); len(rest) < len(all) {
 				topics[topic] = slices.Clone(rest)
 			}
 		}
 	}
+	return before
 }
 
 type groupPartition struct {

@@ -21,6 +21,7 @@ import (
 	"ottla/internal/console"
 	"ottla/internal/node"
 	"ottla/internal/observe/health"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol"
 )
 
@@ -208,7 +209,8 @@ func TestHealth(t *testing.T) {
 			Now: time.UnixMilli(7_200_000), Held: []health.HeldPartition{{Since: time.UnixMilli(1), OverriddenAt: time.UnixMilli(1)}}, Missed: []health.QueueMiss{{}},
 		}},
 		{HeldUp: []health.HeldUpRecord{{Group: "a"}, {Group: "\xff"}}},
-		{Late: []health.LateGroup{{Name: "a"}, {Name: "b", Stuck: &health.Stuck{}}}},
+		{Late: []health.LateGroup{{Name: "a", Kind: health.GroupBehind}, {Name: "b", Kind: health.GroupStuck, Stuck: &health.Stuck{}}}},
+		{Late: []health.LateGroup{{Name: "c", Kind: health.GroupWaits, Wait: &health.Wait{}}}, Churns: []rebalance.Churn{{Group: "d"}}},
 		{Tables: []health.Table{
 			{DescribedTable: protocol.DescribedTable{HasTopic: true, Table: protocol.Table{Pause: protocol.TablePause{Cause: protocol.TableGap}}}},
 			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000, RecentRows: 10, RecentUndecoded: 10}}},

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/humanize"
+	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol"
 )
 
@@ -55,6 +56,8 @@ const (
 	HangingTxn       Kind = "hanging_transactions"
 	GroupStuck       Kind = "group_stuck"
 	GroupBehind      Kind = "group_behind"
+	GroupWaits       Kind = "group_waits" // for an open transaction
+	GroupRebalancing Kind = "group_rebalancing"
 	QueueHeldUp      Kind = "queue_held_up"
 	CertExpiry       Kind = "cert_expiry"
 	ProtectionsOff   Kind = "protections_off"
@@ -91,7 +94,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupWaits, GroupRebalancing, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {
@@ -114,9 +117,12 @@ type Problem struct {
 	Unready bool `json:"-"`
 	// Group is the group that the problem is about, if it is about one, or [OtherGroups]. Groups is
 	// how many it is about.
-	Group   string `json:"-"`
-	Groups  int    `json:"-"`
-	subject string // tells apart problems of one kind
+	Group  string `json:"-"`
+	Groups int    `json:"-"`
+	// Topic and TransactionalID are those of the transaction for which the group waits.
+	Topic           string `json:"-"`
+	TransactionalID string `json:"-"`
+	subject         string // tells apart problems of one kind
 }
 
 // Facts are what a node knows. The zero value is a controller with nothing to complain about.
@@ -182,7 +188,9 @@ type Facts struct {
 	Schemas StoredSchemas
 	// Late are the groups that are late, of those that this node's broker coordinates; see
 	// [Readers.Look].
-	Late     []LateGroup
+	Late []LateGroup
+	// Churns are those of the same groups that keep rebalancing.
+	Churns   []rebalance.Churn
 	Sickness Sickness
 	// HeldUp are in partitions that this node's broker leads, in any order.
 	HeldUp []HeldUpRecord

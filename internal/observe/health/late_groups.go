@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
+	"ottla/internal/observe/grouplag"
 )
 
 const (
@@ -22,23 +24,28 @@ const (
 	// StuckAfter is how long a group may stand at a record before it is stuck there. Few take that
 	// long from one commit to the next.
 	StuckAfter = 15 * time.Minute
+	// standsAfter is how long a group that is behind may stay at a record before that record, and
+	// not the group's speed, is taken for the cause.
+	standsAfter = time.Minute
 )
 
 // A Reading says how far a group has read a partition.
 type Reading struct {
 	Group, Topic string
 	Partition    int32
-	Committed    int64         // offset of the first record that it has yet to read
-	Unread       int64         // records from there on
-	Age          time.Duration // of the first of them; 0 if that is unknown
+	Committed    int64
+	grouplag.Lag
 }
 
-// A LateGroup is a group that is stuck or behind.
+// A LateGroup is a group that waits for a transaction, is stuck, or is behind.
 type LateGroup struct {
 	Name  string
-	Since time.Time     // it was noticed
-	Age   time.Duration // of its oldest unread record; 0 if that is unknown
-	Stuck *Stuck        // where it has stood for the longest time; nil if it is only behind
+	Kind  Kind           // GroupWaits, GroupStuck or GroupBehind
+	Since time.Time      // it was noticed
+	Lag   grouplag.Total // in the partitions in which it is late
+	Moves bool           // it was seen to advance in one of them
+	Stuck *Stuck         // where it has stood for the longest time; nil if it stands nowhere
+	Wait  *Wait          // the longest; nil unless Kind is GroupWaits
 }
 
 // A Stuck partition has unread records, and a group does not get past the first of them.
@@ -58,7 +65,9 @@ const maxPlaces = 20_000
 type Readers struct {
 	mu     sync.Mutex
 	places map[place]stay
-	late   map[string]time.Time // since when, by group
+	late   map[string]time.Time   // since when, by group
+	series map[string]*waitSeries // by group
+	looked time.Time
 }
 
 // A place is a partition as a group reads it.
@@ -70,7 +79,10 @@ type place struct {
 // A stay at a record lasts since the first look at which the record was there and unread.
 type stay struct {
 	committed int64
+	lag       grouplag.Lag
 	since     time.Time
+	moved     bool      // the group has come from another record
+	waitSince time.Time // zero unless lag.Txn is set
 }
 
 // Look takes in how far all groups have read that are at work, and returns the late ones, those
@@ -78,57 +90,116 @@ type stay struct {
 func (r *Readers) Look(now time.Time, readings iter.Seq[Reading]) []LateGroup {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	maps.DeleteFunc(r.series, func(_ string, s *waitSeries) bool { return now.Sub(s.seen) > seriesGap })
 	late, places := map[string]*LateGroup{}, map[place]stay{}
 	for reading := range readings {
-		if reading.Unread <= 0 {
+		at := place{reading.Group, reading.Topic, reading.Partition}
+		is := r.stayOf(now, at, &reading)
+		if is.lag.Records <= 0 {
 			continue
 		}
-		stuck := r.stay(now, reading, places)
-		if stuck == nil && reading.Age <= BehindAfter {
+		if len(places) < maxPlaces {
+			places[at] = is
+		}
+		if !r.isLate(now, at, is) {
 			continue
 		}
-		g := late[reading.Group]
-		if g == nil {
-			g = &LateGroup{Name: reading.Group, Since: now}
-			if since, before := r.late[reading.Group]; before {
-				g.Since = since
-			}
-			late[reading.Group] = g
+		if late[at.group] == nil {
+			late[at.group] = &LateGroup{Name: at.group, Since: cmp.Or(r.late[at.group], now), Lag: grouplag.NoTotal()}
 		}
-		g.Age = max(g.Age, reading.Age)
-		if stuck != nil && (g.Stuck == nil || longer(*stuck, *g.Stuck) < 0) {
-			g.Stuck = stuck
-		}
+		late[at.group].add(now, at, is)
 	}
-	r.places, r.late = places, make(map[string]time.Time, len(late))
+	r.places, r.late, r.looked = places, make(map[string]time.Time, len(late)), now
 	out := make([]LateGroup, 0, len(late))
 	for _, g := range late {
-		r.late[g.Name] = g.Since
-		out = append(out, *g)
+		if r.classify(now, g) {
+			r.late[g.Name] = g.Since
+			out = append(out, *g)
+		}
 	}
 	slices.SortFunc(out, func(a, b LateGroup) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	return out
 }
 
-// stay notes in places where a group stands, and returns that if it is stuck there.
-func (r *Readers) stay(now time.Time, reading Reading, places map[place]stay) *Stuck {
-	if len(places) == maxPlaces {
-		return nil
+// stayOf returns where a group stands, and since when.
+func (r *Readers) stayOf(now time.Time, at place, reading *Reading) stay {
+	was, known := r.places[at]
+	is := stay{committed: reading.Committed, lag: reading.Lag, since: now, moved: known}
+	switch isSame := known && was.committed == is.committed; {
+	case isSame && is.lag.Age < 0 && was.lag.Txn != nil: // a leader that does not respond ends no transaction
+		return was
+	case is.lag.Txn != nil && was.lag.Txn != nil && was.lag.Next == is.lag.Next:
+		is.waitSince = was.waitSince
+	case is.lag.Txn != nil:
+		is.waitSince = r.waitBegan(now, is.lag.Txn)
+	case isSame && was.lag.Txn == nil:
+		is.since, is.moved = was.since, was.moved
 	}
-	at, is := place{reading.Group, reading.Topic, reading.Partition}, stay{reading.Committed, now}
-	if was, ok := r.places[at]; ok && was.committed == is.committed {
-		is = was
-	}
-	places[at] = is
-	return at.stuck(now, is)
+	return is
 }
 
-// stuck returns nil if a group has not stood there for long.
+func (r *Readers) isLate(now time.Time, at place, is stay) bool {
+	if is.lag.Txn != nil {
+		return now.Sub(is.waitSince) >= WaitsAfter
+	}
+	return at.stuck(now, is) != nil || is.lag.Age > BehindAfter && r.series[at.group] == nil
+}
+
+// add adds a partition in which the group is late.
+func (g *LateGroup) add(now time.Time, at place, is stay) {
+	if txn := is.lag.Txn; txn != nil {
+		w := &Wait{Topic: at.topic, Partition: at.partition, Offset: is.lag.Next, ProducerID: txn.ProducerID, Since: is.waitSince}
+		if g.Wait == nil || cmp.Or(w.Since.Compare(g.Wait.Since), strings.Compare(w.Topic, g.Wait.Topic), cmp.Compare(w.Partition, g.Wait.Partition)) < 0 {
+			g.Wait = w
+		}
+		return
+	}
+	g.Lag.Add(is.lag.Total())
+	g.Moves = g.Moves || is.moved
+	if stuck := at.stuck(now, is); stuck != nil && (g.Stuck == nil || longer(*stuck, *g.Stuck) < 0) {
+		g.Stuck = stuck
+	}
+}
+
+// classify sets the kind of a group whose partitions are all added, and reports whether it is late.
+func (r *Readers) classify(now time.Time, g *LateGroup) bool {
+	if g.Wait != nil {
+		if r.series[g.Name] == nil {
+			if r.series == nil {
+				r.series = map[string]*waitSeries{}
+			}
+			r.series[g.Name] = new(waitSeries)
+		}
+		if r.series[g.Name].note(g.Wait.Since, now) {
+			g.Kind = GroupWaits
+			return true
+		}
+	}
+	if g.Kind, g.Wait = GroupBehind, nil; g.Stuck != nil && now.Sub(g.Stuck.Since) >= StuckAfter {
+		g.Kind = GroupStuck
+	}
+	return g.Lag.Records > 0
+}
+
+// HasWaits reports whether a group was waiting for a transaction at the last look, and had been for
+// at least half of [WaitsAfter].
+func (r *Readers) HasWaits() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, is := range r.places {
+		if is.lag.Txn != nil && r.looked.Sub(is.waitSince) >= WaitsAfter/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// stuck returns nil unless a group has stood there for long, or is behind there and stands.
 func (p place) stuck(now time.Time, is stay) *Stuck {
-	if now.Sub(is.since) < StuckAfter {
+	if stood := now.Sub(is.since); is.lag.Txn != nil || stood < StuckAfter && (is.lag.Age <= BehindAfter || stood < standsAfter) {
 		return nil
 	}
-	return &Stuck{p.topic, p.partition, is.committed, is.since.UTC()}
+	return &Stuck{p.topic, p.partition, is.lag.Next, is.since.UTC()}
 }
 
 // longer orders partitions by how long a group has been stuck in them, the longest time first.
@@ -157,40 +228,61 @@ func (r *Readers) Stuck(now time.Time, group string) []Stuck {
 // or very long.
 const OtherGroups = "(other)"
 
-// ofGroups lists the problems of late groups. Only the first ones of each kind get a problem of
-// their own, so that thousands fill no screen.
+// maxNameBytes is the length of the longest name that a problem has in its text.
+const maxNameBytes = 255
+
+// ofGroups lists the problems of late groups, and of those that keep rebalancing. Only the first
+// ones of each kind get a problem of their own, so that thousands fill no screen.
 func (f *Facts) ofGroups() (out []Problem) {
-	for kind, how := range map[Kind]string{GroupStuck: "stuck", GroupBehind: "behind"} {
-		named, others := 0, 0
-		for _, g := range f.Late {
-			switch {
-			case (g.Stuck != nil) != (kind == GroupStuck):
-			case named == namesInAList || len(g.Name) > 255 || !utf8.ValidString(g.Name):
-				others++
-			default:
-				named++
-				out = append(out, g.problem(kind))
-			}
+	named, others := map[Kind]int{}, map[Kind]int{}
+	add := func(kind Kind, name string, explain func(*Problem)) {
+		if named[kind] == namesInAList || len(name) > maxNameBytes || !utf8.ValidString(name) {
+			others[kind]++
+			return
 		}
-		if others > 0 {
-			out = append(out, Problem{Kind: kind, Severity: Warning, OfNode: true, Path: groupsPage, Group: OtherGroups, Groups: others, subject: OtherGroups,
-				What:  fmt.Sprintf("More groups are %s: %d that broker %d coordinates", how, others, f.Node),
-				Means: "`ottla group describe` shows all groups, and how far behind they are."})
+		named[kind]++
+		p := Problem{Kind: kind, Severity: Warning, OfNode: true, Path: groupsPage + "/" + url.PathEscape(name), Group: name, Groups: 1, subject: name}
+		explain(&p)
+		out = append(out, p)
+	}
+	for i := range f.Late {
+		add(f.Late[i].Kind, f.Late[i].Name, f.Late[i].explain)
+	}
+	for i := range f.Churns {
+		add(GroupRebalancing, f.Churns[i].Group, func(p *Problem) { explainChurn(&f.Churns[i], p) })
+	}
+	for kind, how := range map[Kind]string{GroupWaits: "wait for a transaction", GroupRebalancing: "keep rebalancing", GroupStuck: "are stuck", GroupBehind: "are behind"} {
+		if others[kind] > 0 {
+			out = append(out, Problem{Kind: kind, Severity: Warning, OfNode: true, Path: groupsPage, Group: OtherGroups, Groups: others[kind], subject: OtherGroups,
+				What:  fmt.Sprintf("More groups %s: %d that broker %d coordinates", how, others[kind], f.Node),
+				Means: "`ottla group describe` shows all groups, with their lag and their latest rebalances."})
 		}
 	}
 	return out
 }
 
-func (g *LateGroup) problem(kind Kind) Problem {
-	p := Problem{Kind: kind, Severity: Warning, OfNode: true, Path: groupsPage + "/" + url.PathEscape(g.Name), Group: g.Name, Groups: 1, subject: g.Name}
-	if s := g.Stuck; s != nil {
-		p.What = fmt.Sprintf("Group %s is stuck", g.Name)
-		p.Means = fmt.Sprintf("It does not get past offset %d in partition %d of %s. If its consumers run, that record may be one that they cannot handle: `%s` shows it.",
-			s.Committed, s.Partition, s.Topic, quote.Command("ottla consume", fmt.Sprintf("-p %d --offset %d -n 1", s.Partition, s.Committed), s.Topic))
-		return p
+func (g *LateGroup) explain(p *Problem) {
+	switch g.Kind {
+	case GroupWaits:
+		g.Wait.explain(p)
+		return
+	case GroupStuck:
+		p.Since, p.What, p.Means = g.Stuck.Since, fmt.Sprintf("Group %s is stuck", g.Name), g.Stuck.explain()
+		return
 	}
 	p.What = fmt.Sprintf("Group %s is behind", g.Name)
-	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. `%s` shows in which partitions, and which members read them. More members help, up to the number of partitions.",
-		humanize.Duration(g.Age), quote.Command("ottla group describe", "", quote.Glob(g.Name)))
-	return p
+	p.Means = fmt.Sprintf("Its oldest unread record has waited for %s. ", humanize.Estimate(humanize.Duration(g.Lag.Age), g.Lag.AgeEstimated))
+	if g.Stuck != nil {
+		p.Means += g.Stuck.explain()
+		return
+	}
+	p.Means += fmt.Sprintf("`%s` shows in which partitions, and which members read them.", quote.Command("ottla group describe", "", quote.Glob(g.Name)))
+	if g.Moves { // a coordinator that has just taken over does not know yet
+		p.Means += " More members help, up to the number of partitions."
+	}
+}
+
+func (s *Stuck) explain() string {
+	return fmt.Sprintf("It does not get past offset %d in partition %d of %s. If its consumers run, that record may be one that they cannot handle: `%s` shows it.",
+		s.Committed, s.Partition, s.Topic, quote.Command("ottla consume", fmt.Sprintf("-p %d --offset %d -n 1", s.Partition, s.Committed), s.Topic))
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ottla/internal/observe/grouplag"
 )
 
 // TestReaders: a group is stuck if it stands at a record that others have passed, and behind if it
@@ -24,7 +26,7 @@ func TestReaders(t *testing.T) {
 		return said
 	}
 	at := func(group string, partition int32, committed, unread int64, age time.Duration) Reading {
-		return Reading{Group: group, Topic: "t", Partition: partition, Committed: committed, Unread: unread, Age: age}
+		return Reading{Group: group, Topic: "t", Partition: partition, Committed: committed, Lag: grouplag.Lag{Records: unread, Age: age, Next: committed}}
 	}
 	for _, step := range []struct {
 		minute   int
@@ -35,7 +37,7 @@ func TestReaders(t *testing.T) {
 		{1, []Reading{at("a", 0, 7, 1, 0), at("a", 1, 3, 1, 0), at("b", 0, 2, 9, 6*time.Minute)}, "b since 1\n"},
 		{15, []Reading{at("a", 0, 7, 2, 0), at("a", 1, 4, 1, 0), at("b", 0, 3, 9, 6*time.Minute)}, "b since 1\n"},
 		{16, []Reading{at("a", 0, 7, 2, 0), at("a", 1, 4, 1, 0), at("b", 0, 4, 9, 6*time.Minute)}, "b since 1\na since 16 at t-0:7 since 1\n"},
-		{17, []Reading{at("a", 0, 9, 0, 0), at("a", 1, 5, 1, 0), at("b", 0, 4, 9, 7*time.Minute)}, "b since 1\n"},
+		{17, []Reading{at("a", 0, 9, 0, 0), at("a", 1, 5, 1, 0), at("b", 0, 4, 9, 7*time.Minute)}, "b since 1 at t-0:4 since 16\n"},
 		{31, []Reading{at("b", 0, 4, 9, 21*time.Minute)}, "b since 1 at t-0:4 since 16\n"},
 		{32, nil, ""},
 		{33, []Reading{at("b", 0, 4, 9, 23*time.Minute)}, "b since 33\n"},
@@ -49,9 +51,9 @@ func TestReaders(t *testing.T) {
 // TestManyLateGroups: the first ones are named. The others, and those without a name that can be
 // shown, are counted.
 func TestManyLateGroups(t *testing.T) {
-	f := Facts{Node: 1, Late: []LateGroup{{Name: "\xff", Age: time.Hour}, {Name: strings.Repeat("x", 300), Age: time.Hour}}}
+	f := Facts{Node: 1, Late: []LateGroup{{Name: "\xff", Kind: GroupBehind}, {Name: strings.Repeat("x", 300), Kind: GroupBehind}}}
 	for i := range 10_000 {
-		f.Late = append(f.Late, LateGroup{Name: fmt.Sprint("a/", i), Age: time.Hour, Stuck: &Stuck{Topic: "t", Partition: 3, Committed: 7}})
+		f.Late = append(f.Late, LateGroup{Name: fmt.Sprint("a/", i), Kind: GroupStuck, Stuck: &Stuck{Topic: "t", Partition: 3, Committed: 7}})
 	}
 	problems, groups := Problems(f), 0
 	for _, p := range problems {
@@ -75,7 +77,7 @@ func TestSuggestedCommandQuotesTheGroup(t *testing.T) {
 		"-bhost:1":  "`ottla group describe -- -bhost:1`",
 		"a*":        "`ottla group describe 'a\\*'`",
 	} {
-		if p := (&LateGroup{Name: name}).problem(GroupBehind); !strings.Contains(p.Means, want) {
+		if p := Problems(Facts{Late: []LateGroup{{Name: name, Kind: GroupBehind}}})[0]; !strings.Contains(p.Means, want) {
 			t.Errorf("%s lacks %s", p.Means, want)
 		}
 	}
