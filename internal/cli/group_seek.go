@@ -16,6 +16,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
+	"ottla/internal/observe/grouplag"
 )
 
 var seekListing = listing[admin.Seek]{
@@ -25,7 +26,10 @@ var seekListing = listing[admin.Seek]{
 		{title: "COMMITTED", right: true, cell: func(s admin.Seek) string { return committedOffset(s.Before) }},
 		{title: "NEW", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.After) }},
 		{title: "CHANGE", right: true, cell: seekChange},
-		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string { return humanize.Count(s.End - s.After) }},
+		{title: "NEW LAG", right: true, cell: func(s admin.Seek) string {
+			lag := (&grouplag.Position{Committed: s.After, End: s.End}).Lag() // a plan knows only offsets
+			return humanize.Estimate(offset(lag.Records), lag.RecordsEstimated)
+		}},
 		{title: "START", right: true, wide: true, cell: func(s admin.Seek) string { return humanize.Count(s.Start) }},
 		{title: "END", right: true, wide: true, cell: func(s admin.Seek) string { return humanize.Count(s.End) }},
 	},

@@ -44,7 +44,8 @@ type Options struct {
 	// MeasureLogs asks the leaders of partitions for their ranges, until ctx ends. Only [Groups]
 	// needs it.
 	MeasureLogs func(ctx context.Context, partitions MeasureLogs) LogRanges
-	// Rebalanced is told of each rebalance. It must not block, and may be nil. Only [Groups] needs it.
+	// Rebalanced is told of each rebalance. It must not block, and may be nil. Only [Groups] needs
+	// it.
 	Rebalanced func(*rebalance.Rebalance)
 	// Hold makes retention wait at the offsets where share-partitions are about to start, which may
 	// be [share.Unknown]. It returns within seconds, and may be nil. Only [Groups] needs it.

@@ -63,8 +63,8 @@ func TestBacklogIsWhatCanBeRead(t *testing.T) {
 	})
 }
 
-// TestLongBacklog: it is estimated from a sample, unless no transaction has written to it. An aborted
-// transaction of any length leaves nothing to read.
+// TestLongBacklog: it is estimated from a sample, unless no transaction has written to it. An
+// aborted transaction of any length leaves nothing to read.
 func TestLongBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, vfs.NewMem(), nil, "/d")

@@ -21,8 +21,8 @@ const (
 	// passed over unread, at the risk of missing other producers' records within it.
 	skipBatches = 1024
 	maxBatches  = 4 * skipBatches
-	// The sample begins with the first readable batch. It ends after sampleBatches batches, or after
-	// sampleBytes if it has leastSample batches.
+	// The sample begins with the first readable batch. It ends after sampleBatches batches, or
+	// after sampleBytes if it has leastSample batches.
 	sampleBatches, leastSample = 512, 8
 	sampleBytes                = 1 << 20
 )

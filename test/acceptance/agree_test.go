@@ -261,6 +261,7 @@ func (c *trio) lag(t *testing.T) {
 	}
 	written := time.Now()
 	c.commit(t, "flink", "orders", 0, 1)
+	c.commit(t, "flink", "orders", 1, 0)
 	c.commit(t, "flink", "orders", 2, 2)
 	agree(t, "3 records", func() (string, string, string) {
 		records := func(n any) string { return fmt.Sprint(n, " records") }

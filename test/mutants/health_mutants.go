@@ -7,6 +7,12 @@ const backgroundFile = "internal/storage/background.go"
 // clears.
 var healthMutants = []mutant{
 	{
+		name: "markers count as lag", file: "internal/storage/backlog.go",
+		old:    "c.add(&h, !aborted && !h.Attributes.Control())",
+		new:    "c.add(&h, !aborted)",
+		script: "groups-without-alarm.txt",
+	},
+	{
 		name: "the loop of commits stops", file: "internal/storage/commit.go",
 		old:    "for again := true; again && ctx.Err() == nil; {",
 		new:    "for again := false; again && ctx.Err() == nil; {",

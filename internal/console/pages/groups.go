@@ -152,7 +152,7 @@ func (p *Pages) rebalancesOf(ctx context.Context, name string) []admin.Rebalance
 // churnOf returns the problem of a group that keeps rebalancing, as its page's answer. That problem
 // names only the group and its members, so the visitor needs no permission on the cluster for it.
 func (p *Pages) churnOf(ctx context.Context, g *admin.GroupDetail) (_ Answer, ok bool) {
-	if len(g.Rebalances) == 0 {
+	if len(g.Rebalances) == 0 || time.Since(g.Rebalances[0].Ended) > 2*time.Hour { // then health need not be asked
 		return Answer{}, false
 	}
 	o, _ := remember(ctx, &p.memory, "overview", p.overview) // without it, the page still lists the rebalances

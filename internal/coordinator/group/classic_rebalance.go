@@ -161,8 +161,8 @@ func (g *classicGroup) completeJoin() {
 	g.setTimer(syncTimer, "", g.rebalanceTimeout())
 }
 
-// noteLate notes that a member is removed because it has let the rebalance timeout pass. Its session
-// is alive, so it sends heartbeats and does not poll.
+// noteLate notes that a member is removed because it has let the rebalance timeout pass. Its
+// session is alive, so it sends heartbeats and does not poll.
 func (g *classicGroup) noteLate(mem *classicMember) {
 	g.noteCause(rebalance.PollTimeout, g.asCause(mem), nil)
 }

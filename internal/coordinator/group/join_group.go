@@ -167,8 +167,8 @@ func (g *classicGroup) joinKnown(op Op, req *kmsg.JoinGroupRequest) {
 	g.rebalanceOrCompleteJoin()
 }
 
-// noteRejoin notes why a member has joined again that had subscribed to these topics before. During a
-// rebalance all do, and that is no cause of it.
+// noteRejoin notes why a member has joined again that had subscribed to these topics before. During
+// a rebalance all do, and that is no cause of it.
 func (g *classicGroup) noteRejoin(mem *classicMember, before topicList, reason *string) {
 	switch {
 	case g.usesConsumerProtocol() && mem.protocols[0].topics != before:

@@ -62,8 +62,8 @@ type Op struct {
 	// MayDescribe says whether the client may see a topic that its regular expression matches;
 	// nil: it may see all.
 	MayDescribe func(topic string) bool
-	// Caller stands for the client in a task that needs its rights. It is comparable, and the same for
-	// the requests of one connection. The machine only passes it on.
+	// Caller stands for the client in a task that needs its rights. It is comparable, and the same
+	// for the requests of one connection. The machine only passes it on.
 	Caller any
 
 	matched Matched // see Match

@@ -74,8 +74,8 @@ func (m *Machine) reportRebalance(r *rebalance.Rebalance, g group) {
 	delete(m.rebalances.open, r.Group)
 }
 
-// timeoutKind returns the cause for a member that has let a timer run out. Apart from its session, a
-// group waits for a member only as long as its rebalance timeout, which is its poll interval.
+// timeoutKind returns the cause for a member that has let a timer run out. Apart from its session,
+// a group waits for a member only as long as its rebalance timeout, which is its poll interval.
 func timeoutKind(t timer) rebalance.Kind {
 	if t.kind == sessionTimer {
 		return rebalance.SessionTimeout

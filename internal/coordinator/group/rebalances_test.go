@@ -107,7 +107,8 @@ func TestRebalancesOfClassicGroup(t *testing.T) {
 	c.reported(`classic, 0 members, 3s: member c@ joined: member c@ left, saying “closing\x1b[2J”`)
 }
 
-// beatAll lets members of consumer group g send heartbeats each second. They own what they are told.
+// beatAll lets members of consumer group g send heartbeats each second. They own what they are
+// told.
 func (w *world) beatAll(seconds int, ids ...string) {
 	for range seconds {
 		w.advance(time.Second)

@@ -42,8 +42,8 @@ type Lag struct {
 
 	Next int64 // offset of the first of them; -1 if unknown
 	End  int64 // the high watermark; -1 if unknown
-	// Txn is the open transaction that begins at Next, or nil. With read_committed, the group cannot
-	// continue before it ends.
+	// Txn is the open transaction that begins at Next, or nil. With read_committed, the group
+	// cannot continue before it ends.
 	Txn *OpenTxn
 }
 
@@ -114,8 +114,8 @@ func (l Lag) OfQueue(unfinished int64) Lag {
 	return l
 }
 
-// A Total is the lag in several partitions: the sum of the known records, and the largest known age.
-// It begins as [NoTotal].
+// A Total is the lag in several partitions: the sum of the known records, and the largest known
+// age. It begins as [NoTotal].
 type Total struct {
 	Records                        int64         // -1 if none is known
 	Age                            time.Duration // -1 if that of no unread record is known

@@ -23,8 +23,8 @@ type Wait struct {
 }
 
 // waitBegan returns when a wait began that the look before this one has not seen. That is when the
-// transaction wrote its first record, unless the group was still on its way there at that look. Then
-// it arrived between the two looks.
+// transaction wrote its first record, unless the group was still on its way there at that look.
+// Then it arrived between the two looks.
 func (r *Readers) waitBegan(now time.Time, txn *grouplag.OpenTxn) time.Time {
 	if opened := now.Add(-txn.Age); opened.After(r.looked) { // as at the first look
 		return opened
@@ -50,7 +50,8 @@ const (
 
 // note adds a long wait that lasts until now, and reports whether it is unusual.
 func (s *waitSeries) note(since, now time.Time) bool {
-	// A transaction that writes to several partitions begins one wait in each, all at about one time.
+	// A transaction that writes to several partitions begins one wait in each, all at about one
+	// time.
 	if !s.since.IsZero() && since.Sub(s.since) >= WaitsAfter {
 		s.ended, s.longest = s.ended+1, max(s.longest, s.seen.Sub(s.since))
 	}

@@ -70,8 +70,8 @@ func TestWaitsForCheckpoints(t *testing.T) {
 	}
 }
 
-// TestMoreMembersHelpOnlyGroupsThatMove: a group that stands at a record is told so as soon as it is
-// behind. A new coordinator gives no advice before it knows.
+// TestMoreMembersHelpOnlyGroupsThatMove: a group that stands at a record is told so as soon as it
+// is behind. A new coordinator gives no advice before it knows.
 func TestMoreMembersHelpOnlyGroupsThatMove(t *testing.T) {
 	behind := grouplag.Lag{Records: 9, Age: 301 * time.Second, AgeEstimated: true, Next: 6}
 	w := watchedGroup{begin: time.Unix(1_800_000_000, 0)}

@@ -75,8 +75,8 @@ func clip(text string) string {
 	return strings.Clone(humanize.Truncate(quote.Text(humanize.Truncate(text, maxText)), maxText))
 }
 
-// NewCause returns a cause that keeps none of the memory of its arguments, and whose texts are short
-// and safe to print.
+// NewCause returns a cause that keeps none of the memory of its arguments, and whose texts are
+// short and safe to print.
 func NewCause(kind Kind, m Member, reason string) Cause {
 	if kind == Left && strings.Contains(reason, "poll timeout") { // Java's "consumer poll timeout has expired."
 		kind = PollTimeout

@@ -11,9 +11,9 @@ import (
 // A group keeps rebalancing if one consumer causes rebalance after rebalance. How many there are in
 // all says nothing: a rolling restart of 100 members causes 200, but each consumer leaves once.
 //
-// A consumer is a succession of members. One that joins succeeds one that has gone, if they have the
-// same instance id, client id and host. So the members of one host, which often share a client id,
-// are as many consumers as run at a time.
+// A consumer is a succession of members. One that joins succeeds one that has gone, if they have
+// the same instance id, client id and host. So the members of one host, which often share a client
+// id, are as many consumers as run at a time.
 
 // A consumer's causes add up to its score. At churnScore it is reported: after three timeouts, six
 // restarts or twelve requests.
@@ -23,11 +23,12 @@ const (
 )
 
 const (
-	// A score is forgotten after so long without another cause. With the default poll interval, each
-	// timeout takes over five minutes, and rolling restarts are rarely less than that apart.
+	// A score is forgotten after so long without another cause. With the default poll interval,
+	// each timeout takes over five minutes, and rolling restarts are rarely less than that apart.
 	timeoutMemory, otherMemory = 30 * time.Minute, 5 * time.Minute
-	// settleTime is how long after a join or a leave members ask for rebalances in the normal course
-	// of things, as they do with a cooperative assignor. It is also the least that a churn lasts.
+	// settleTime is how long after a join or a leave members ask for rebalances in the normal
+	// course of things, as they do with a cooperative assignor. It is also the least that a churn
+	// lasts.
 	settleTime = time.Minute
 	// The bounds of a watch. It takes about 500 bytes for each consumer.
 	maxConsumers, maxPerGroup = 4096, 64
@@ -155,9 +156,9 @@ func (g *watched) join(at time.Time, cause *Cause) *consumer {
 		return c
 	}
 	c := g.consumers[i]
-	// A member that exceeds its poll interval leaves, and joins at its next poll. Only Java's classic
-	// consumer says why. Any other shows it by coming back from the same process, after it had been a
-	// member for at least that interval.
+	// A member that exceeds its poll interval leaves, and joins at its next poll. Only Java's
+	// classic consumer says why. Any other shows it by coming back from the same process, after it
+	// had been a member for at least that interval.
 	if isSameProcess && c.leftMute && m.PollInterval > 0 && c.gone.Sub(c.joined) >= m.PollInterval {
 		if cause.Kind = Returned; c.times > 0 && c.seen.Equal(c.gone) { // the leave is not to score twice
 			c.score, c.times = c.score-leaveScore, c.times-1

@@ -40,7 +40,7 @@ func (d *draw) drawStallPlan() {
 	d.topic = d.topics[0]
 	s := stallDraw{d, d.between(8*time.Second, 12*time.Second), "node=" + pick(d, "leader:a", "leader:a", "leader:a", "follower:a")}
 	d.addStep(0, "write", "topic=a for=6s every=100ms")
-	draw := pick(d, s.hungRead, s.hungRead, s.hungDisk, s.hungSyncs, s.remoteReads, s.remoteReads, s.uploads, s.compaction, s.retention, s.saturation)
+	draw := pick(d, s.hungRead, s.hungRead, s.hungDisk, s.hungSyncs, s.remoteReads, s.remoteReads, s.uploads, s.compaction, s.retention, s.saturation, s.quietTransactions)
 	length, alone := draw()
 	for range pick(d, 0, 0, 1, 2) {
 		if verb := pick(d, "kill", "stop", "pause", "elect", "reassign"); !alone {

@@ -44,6 +44,7 @@ func (e *entry) record() record.Record {
 type producer struct {
 	*client
 	rng             *rand.Rand
+	txnTimeout      time.Duration // 0 for transactionTimeout
 	transactionalID *string
 	id              int64 // -1 for a producer that is not idempotent
 	epoch           int16
@@ -76,7 +77,7 @@ func (r *run) newTransactionalProducer(s step) *producer {
 // epoch (KIP-360); -1 stands for none.
 func (p *producer) init(id int64, epoch int16) error {
 	req := &kmsg.InitProducerIDRequest{TransactionalID: p.transactionalID, ProducerID: id, ProducerEpoch: epoch,
-		TransactionTimeoutMillis: int32(transactionTimeout.Milliseconds())}
+		TransactionTimeoutMillis: int32(cmp.Or(p.txnTimeout, transactionTimeout).Milliseconds())}
 	return p.retry("InitProducerId", func() (err error) {
 		var resp *kmsg.InitProducerIDResponse
 		if p.transactionalID == nil {
