@@ -26,7 +26,7 @@ func costOf(c *config.Config) string {
 		replicas = 1
 	}
 	u := loadtest.Usage{
-		Rate: 1e6, Partitions: 1, Replicas: max(1, c.IntOr(config.DefaultFactorKey, replicas)), Kept: t.Duration("retention.ms"), Local: 24 * time.Hour,
+		Rate: 1e6, Partitions: 1, Replicas: max(1, c.IntOr(config.DefaultFactorKey, replicas)), Kept: t.Duration("retention.ms"), KeptBytes: -1, Local: 24 * time.Hour,
 		SegmentBytes: t.Bytes("segment.bytes"), SegmentAge: t.Duration("segment.ms"), Reads: 1,
 	}
 	if u.Kept <= u.Local || t.Long("retention.bytes") >= 0 {
@@ -108,12 +108,15 @@ func (a *app) benchCost() *cobra.Command {
 			for _, topic := range uses {
 				u := topic.Usage
 				u.Kept, u.Local, u.Reads = cmp.Or(spans["keep"], u.Kept), spans["local"], reads
-				if u.Kept < 0 {
+				if u.Kept < 0 && u.KeptBytes < 0 {
 					a.note("%s has unlimited retention: set a retention time for the estimate with --keep", topic.Topic)
 					continue
 				}
 				row := u.Cost(p)
 				row.Topic = topic.Topic
+				if row.KeptBytes > 0 {
+					a.note("%s keeps less than its retention time: retention.bytes limits each partition to %s", topic.Topic, humanize.Bytes(row.KeptBytes))
+				}
 				rows = append(rows, row)
 			}
 			return costListing.show(a, rows)

@@ -13,8 +13,7 @@ import (
 	"ottla/internal/protocol/records"
 )
 
-// A TopicUsage is the usage of a topic as far as the cluster knows it: Local and Reads are 0. Kept
-// is negative if retention is unlimited.
+// A TopicUsage is the usage of a topic as far as the cluster knows it: Local and Reads are 0.
 type TopicUsage struct {
 	Topic string
 	Usage
@@ -54,8 +53,12 @@ func MeasureUsage(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDeta
 			continue
 		}
 		segmentBytes, _ := strconv.ParseInt(s["segment.bytes"], 10, 64) // the broker wrote it
+		keptBytes, err := strconv.ParseInt(s["retention.bytes"], 10, 64)
+		if err != nil { // a managed service may hide it
+			keptBytes = -1
+		}
 		uses = append(uses, TopicUsage{t.Topic, Usage{Rate: m.rate(t), Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(),
-			Kept: timeOf(s["retention.ms"]), SegmentAge: timeOf(s["segment.ms"]), SegmentBytes: segmentBytes}})
+			Kept: timeOf(s["retention.ms"]), KeptBytes: keptBytes, SegmentAge: timeOf(s["segment.ms"]), SegmentBytes: segmentBytes}})
 	}
 	return uses, compacted, nil
 }
