@@ -85,6 +85,8 @@ var handlers = map[int16]handler{
 	protocol.DescribeHealthKey:               answer((*Broker).describeHealth),
 	protocol.DescribeDisksKey:                answer((*Broker).describeDisks),
 	protocol.DescribeUsageKey:                answer((*Broker).describeUsage),
+	protocol.DescribeHistoryKey:              answer((*Broker).describeHistory),
+	protocol.DescribeTopicUseKey:             answer((*Broker).describeTopicUse),
 	protocol.DescribeRulesKey:                answer((*Broker).describeRules),
 	protocol.DescribePrincipalsKey:           answer((*Broker).describePrincipals),
 	protocol.CheckNodeKey:                    answer((*Broker).checkNode),

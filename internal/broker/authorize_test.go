@@ -33,6 +33,8 @@ func TestEveryRequestIsAuthorised(t *testing.T) {
 		protocol.DescribeTablesKey:     true, // like ListTransactions
 		protocol.DescribeAuditKey:      true, // likewise
 		protocol.DescribeEventsKey:     true, // likewise
+		protocol.DescribeHistoryKey:    true, // likewise
+		protocol.DescribeTopicUseKey:   true, // likewise
 		// Every user may see its own rules and load.
 		protocol.DescribeRulesKey: true, protocol.DescribeUsageKey: true,
 		// Every client may push its own metrics (KIP-714).

@@ -11,10 +11,12 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/audit"
 	"ottla/internal/base/uuid"
 	"ottla/internal/broker/autocreate"
+	"ottla/internal/broker/charts"
 	"ottla/internal/broker/holds"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/broker/lag"
@@ -63,6 +65,7 @@ type Services struct {
 	Symptoms     *symptoms.Monitor
 	Reach        *reach.Checker
 	Usage        *usage.Recorder
+	Charts       *charts.Recorder
 	Telemetry    *clientmetrics.Receiver
 	SchemasLog   *hosting.SchemasLog // also without a registry, for those of other brokers
 	Schemas      *registry.Registry  // nil without a schema registry
@@ -81,6 +84,8 @@ type Status interface {
 	Space(dir uuid.UUID) (total, free int64)
 	// DiskUse returns who has lately used the disk of a log directory.
 	DiskUse(dir *storage.Dir) health.DiskUse
+	// FullIn returns the forecast of a [health.Forecaster] for a log directory.
+	FullIn(dir *storage.Dir) time.Duration
 	// Logins returns how the node authenticates to the others.
 	Logins() []health.Login
 	// Checklist returns the broker's findings of the production checklist.

@@ -18,9 +18,12 @@ func (b *Broker) describeDisks(ctx context.Context, req *protocol.DescribeDisksR
 	}
 	resp := new(protocol.DescribeDisksResponse)
 	for _, d := range b.dirs.All() {
-		use := b.status.DiskUse(d)
+		use, fullIn := b.status.DiskUse(d), int64(-1)
+		if forecast := b.status.FullIn(d); forecast != health.NeverFull {
+			fullIn = int64(forecast.Seconds())
+		}
 		resp.Disks = append(resp.Disks, protocol.DescribeDisksResponseDisk{
-			Path: d.Path(), CongestedPermille: int16(1000 * use.Congested),
+			Path: d.Path(), CongestedPermille: int16(1000 * use.Congested), FullInSeconds: fullIn,
 			Users: each(use.Users, func(u health.DiskUser) protocol.DescribeDisksResponseUser {
 				return protocol.DescribeDisksResponseUser(u)
 			}),

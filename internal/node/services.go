@@ -67,6 +67,8 @@ var services = []func(*brokerRole, context.Context) (service, error){
 	(*brokerRole).startSymptoms,
 	(*brokerRole).startClientMetrics,
 	(*brokerRole).startUsage,
+	(*brokerRole).startCharts,
+	(*brokerRole).startLagCharts,
 	(*brokerRole).startSchemaRegistry,
 	(*brokerRole).startMirrors,
 	(*brokerRole).startTables,

@@ -210,6 +210,8 @@ var apis = []API{
 	{Key: CompactRecordsKey, Name: "CompactRecords", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: alter, Resource: topic, Private: true},
 	{Key: ReportEventsKey, Name: "ReportEvents", Min: 0, Max: 0, Listeners: OnController, Built: OnController, Operation: clusterAction, Resource: cluster, Private: true},
 	{Key: DescribeEventsKey, Name: "DescribeEvents", Min: 0, Max: 0, Listeners: onBoth, Built: onBoth, Forwarded: true, Private: true},
+	{Key: DescribeHistoryKey, Name: "DescribeHistory", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic, Private: true},
+	{Key: DescribeTopicUseKey, Name: "DescribeTopicUse", Min: 0, Max: 0, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic, Private: true},
 }
 
 // byKey has the rows of Kafka's own keys by their number.

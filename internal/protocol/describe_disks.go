@@ -16,6 +16,8 @@ type DescribeDisksResponseDisk struct {
 	// CongestedPermille is for which part of the time clients have waited for their turn at it.
 	CongestedPermille int16
 	Users             []DescribeDisksResponseUser // the heaviest first
+	// FullInSeconds is when the file system will be full: -1 if it does not fill, 0 if unknown.
+	FullInSeconds int64 `own:"added"`
 }
 
 // A DescribeDisksResponseUser is a class of work that has used a disk.

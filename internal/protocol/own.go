@@ -51,6 +51,8 @@ const (
 	CompactRecordsKey
 	ReportEventsKey
 	DescribeEventsKey
+	DescribeHistoryKey
+	DescribeTopicUseKey
 	endOfOwnKeys
 )
 

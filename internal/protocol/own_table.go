@@ -41,6 +41,8 @@ var ownAPIs = map[int16]ownAPI{
 	CompactRecordsKey:     ownRequest[CompactRecordsRequest](),
 	ReportEventsKey:       ownRequest[ReportEventsRequest](),
 	DescribeEventsKey:     ownRequest[DescribeEventsRequest](),
+	DescribeHistoryKey:    ownRequest[DescribeHistoryRequest](),
+	DescribeTopicUseKey:   ownRequest[DescribeTopicUseRequest](),
 }
 
 // Key implements [kmsg.Request].
@@ -886,3 +888,51 @@ func (m *DescribeEventsResponse) AppendTo(dst []byte) []byte { return appendOwn(
 
 // ReadFrom implements [kmsg.Response].
 func (m *DescribeEventsResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*DescribeHistoryRequest) Key() int16 { return DescribeHistoryKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*DescribeHistoryRequest) ResponseKind() kmsg.Response { return new(DescribeHistoryResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *DescribeHistoryRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *DescribeHistoryRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*DescribeHistoryResponse) Key() int16 { return DescribeHistoryKey }
+
+// RequestKind implements [kmsg.Response].
+func (*DescribeHistoryResponse) RequestKind() kmsg.Request { return new(DescribeHistoryRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *DescribeHistoryResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *DescribeHistoryResponse) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Request].
+func (*DescribeTopicUseRequest) Key() int16 { return DescribeTopicUseKey }
+
+// ResponseKind implements [kmsg.Request].
+func (*DescribeTopicUseRequest) ResponseKind() kmsg.Response { return new(DescribeTopicUseResponse) }
+
+// AppendTo implements [kmsg.Request].
+func (m *DescribeTopicUseRequest) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Request].
+func (m *DescribeTopicUseRequest) ReadFrom(src []byte) error { return readOwn(src, m) }
+
+// Key implements [kmsg.Response].
+func (*DescribeTopicUseResponse) Key() int16 { return DescribeTopicUseKey }
+
+// RequestKind implements [kmsg.Response].
+func (*DescribeTopicUseResponse) RequestKind() kmsg.Request { return new(DescribeTopicUseRequest) }
+
+// AppendTo implements [kmsg.Response].
+func (m *DescribeTopicUseResponse) AppendTo(dst []byte) []byte { return appendOwn(dst, m) }
+
+// ReadFrom implements [kmsg.Response].
+func (m *DescribeTopicUseResponse) ReadFrom(src []byte) error { return readOwn(src, m) }

@@ -47,6 +47,12 @@ func ResponseMemory(v *view.View, req kmsg.Request) int64 {
 		}
 	case *kmsg.DescribeLogDirsRequest, *protocol.DescribeReplicasRequest:
 		return img.Used(metadata.ReplicaPool(v.NodeID)) / metadata.ReplicaBytes * (topicEntryBytes + partitionEntryBytes)
+	case *protocol.DescribeTopicUseRequest:
+		return allTopicsMemory(img)
+	case *protocol.DescribeHistoryRequest:
+		if len(req.Names) == 0 && req.Largest == 0 {
+			return 4 << 20 // a week of all the groups that a broker records
+		}
 	case *kmsg.CreateTopicsRequest:
 		return int64(len(req.Topics)) * newTopicBytes
 	case *kmsg.DescribeConfigsRequest:

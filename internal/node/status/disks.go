@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,7 @@ type dirState struct {
 	truncations atomic.Pointer[[]health.Truncation] // nil before the first check
 	probes      chan chan<- checklist.Disk          // see Reporter.serveProbes
 	history     diskHistory
-	trend       health.Trend // of who looks
+	forecaster  health.Forecaster // only look uses it
 }
 
 // WatchDisks checks the log directories until ctx ends.
@@ -33,7 +34,7 @@ func (r *Reporter) WatchDisks(ctx context.Context) error {
 		watching.Go(func() { r.serveProbes(ctx, d) })
 		watching.Go(func() {
 			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
-				s.look(d)
+				r.look(d)
 				s.truncations.Store(new(truncations(d, r.view.Image, r.view.NodeID)))
 			}
 		})
@@ -54,13 +55,43 @@ func (r *Reporter) Space(dir uuid.UUID) (total, free int64) {
 }
 
 // look checks the disk of d. If that fails, the last known free space stays.
-func (s *dirState) look(d *storage.Dir) {
+func (r *Reporter) look(d *storage.Dir) {
+	s := r.disks[d]
 	s.history.add(time.Now(), d.Disk().Stats())
 	s.setAside.Store(new(d.SetAside()))
 	if total, free, err := d.Space(); err == nil {
 		s.total.Store(int64(total))
 		s.free.Store(int64(free))
-		s.fullIn.Store(int64(s.trend.Add(time.Now(), int64(free))))
+		s.fullIn.Store(int64(s.forecaster.Add(time.Now(), int64(free), r.logUses(d))))
+	}
+}
+
+// FullIn returns the forecast of a [health.Forecaster] for a log directory.
+func (r *Reporter) FullIn(d *storage.Dir) time.Duration {
+	return time.Duration(r.disks[d].fullIn.Load())
+}
+
+// logUses yields the logs of a directory, with the retention that applies to its disk.
+func (r *Reporter) logUses(d *storage.Dir) iter.Seq[health.LogUse] {
+	return func(yield func(health.LogUse) bool) {
+		img := r.view.Image()
+		for _, l := range d.Logs() {
+			c, p := l.Config(), img.PartitionByName(l.Topic(), l.Partition())
+			use := health.LogUse{ID: l, Bytes: l.Size(), Copying: p == nil || !slices.Contains(p.ISR, r.view.NodeID),
+				KeptBytes: -1, KeptFor: -1, Compacted: c.CleanupCompact, SegmentBytes: c.SegmentBytes, SegmentAge: c.SegmentAge}
+			switch {
+			case c.Remote && !c.CopyDisabled:
+				use.KeptBytes, use.KeptFor = c.LocalRetentionBytes, c.LocalRetention
+			case c.CleanupDelete:
+				use.KeptBytes, use.KeptFor = c.RetentionBytes, c.Retention
+			}
+			if c.RollAfter > 0 {
+				use.SegmentAge = min(c.SegmentAge, c.RollAfter)
+			}
+			if !yield(use) {
+				return
+			}
+		}
 	}
 }
 

@@ -83,7 +83,7 @@ func NewReporter(o Options) *Reporter {
 	r := &Reporter{source: source{o.Services, o.View, o.Dirs}, o: o, disks: map[*storage.Dir]*dirState{}}
 	for _, d := range o.Dirs.All() {
 		r.disks[d] = &dirState{probes: make(chan chan<- checklist.Disk)}
-		r.disks[d].look(d)
+		r.look(d)
 	}
 	return r
 }
@@ -145,6 +145,7 @@ func (r *Reporter) facts() health.Facts {
 		f.Corrupt, f.ElectedIncomplete = r.integrity()
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
 		f.Holds = r.holds(img)
+		f.Charts.Loading, f.Charts.Saving = r.Charts.Err()
 		f.FailedJobs = r.failedJobs(img)
 		f.Settings = r.faulty.get(img, r.view.Config(), r.findFaultySettings)
 		if late := r.late.Load(); late != nil {

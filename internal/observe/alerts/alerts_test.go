@@ -187,7 +187,7 @@ func TestHealth(t *testing.T) {
 		p := health.Partition{Topic: "a", Led: led, Replicas: 3, ISR: isr, MinISR: minISR}
 		return slices.Values([]health.Partition{p, p})
 	}
-	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true, health.AuditTrail: true} // nobody has to hurry
+	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true, health.AuditTrail: true, health.Charts: true} // nobody has to hurry
 	// Once dead letters wait, work is stalled too.
 	found[health.BeyondPermissions], found[health.DeadLetterTopic] = true, true
 	for _, f := range []health.Facts{

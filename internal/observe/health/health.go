@@ -84,6 +84,7 @@ const (
 
 	NodeAuthentication Kind = "node_authentication"
 	AuditTrail         Kind = "audit_trail"
+	Charts             Kind = "charts"
 
 	DeadLetterTopic   Kind = "dead_letter_topic"  // its name or its settings admit no letters
 	FailedJobs        Kind = "failed_jobs"        // they wait in a built-in dead-letter topic
@@ -93,7 +94,7 @@ const (
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
-	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, SetAside, UnusableSchemas, HangingTxn,
+	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, Charts, SetAside, UnusableSchemas, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupWaits, GroupRebalancing, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
@@ -145,6 +146,7 @@ type Facts struct {
 	Memory  []StateMemory
 	Heap    Heap
 	Audit   AuditErrors
+	Charts  ChartErrors
 	// Certificates are those of the node's listeners with TLS.
 	Certificates []Certificate
 	// Logins are the node's own. Alone says that the cluster has no other node that needs them.
@@ -210,7 +212,7 @@ type Dir struct {
 	Failure     error // nil while it is in service
 	Total, Free int64 // bytes of its file system; Total is 0 while they are unknown
 	Full        bool  // it refuses the records of clients for want of room
-	// FullIn is how long it will take until nothing is free, by a [Trend]; 0 if that says nothing.
+	// FullIn is how long it will take until nothing is free, as a [Forecaster] returns it.
 	FullIn time.Duration
 	// SetAside are the names of its directories that hold partitions which the cluster does not
 	// place here.
@@ -321,7 +323,7 @@ func (f *Facts) ofNode() (out []Problem) {
 		p.OfNode, p.Severity = true, Warning
 		out = append(out, p)
 	}
-	return slices.Concat(out, f.ofAudit(), f.ofLogins(), f.ofGroups(), f.ofQueues(), f.ofFailedJobs())
+	return slices.Concat(out, f.ofAudit(), f.ofCharts(), f.ofLogins(), f.ofGroups(), f.ofQueues(), f.ofFailedJobs())
 }
 
 // brokerState says why the node's broker serves nobody; empty if it does, or if the node has no
@@ -376,7 +378,7 @@ func (d *Dir) space(where string) (p Problem, ok bool) {
 		p.Severity = Critical
 	}
 	if soon {
-		p.Means += fmt.Sprintf(" At the rate of the last hour, it is full in %s.", humanize.Duration(d.FullIn))
+		p.Means += fmt.Sprintf(" At the rates of the last hour, and with the retention of its topics, it is full in %s.", humanize.Duration(d.FullIn))
 	}
 	p.Means += " Then it refuses records."
 	return p, true

@@ -1,0 +1,84 @@
+package status
+
+import (
+	"context"
+	"time"
+
+	"ottla/internal/base/sleep"
+	"ottla/internal/broker/charts"
+	"ottla/internal/broker/lag"
+	"ottla/internal/observe/history"
+)
+
+// Levels returns the state of the partitions and the disks, for the charts.
+func (r *Reporter) Levels() (l charts.Levels) {
+	for _, p := range r.illPartitions(r.view.Image()) {
+		if !p.Led {
+			l.Offline++
+		}
+		if p.ISR < p.Replicas {
+			l.UnderReplicated++
+		}
+	}
+	if r.o.Contact.Unheard() > 0 {
+		l.Offline, l.UnderReplicated = history.Unknown, history.Unknown
+	}
+	for _, d := range r.dirs.All() {
+		if total, free := r.disks[d].total.Load(), r.disks[d].free.Load(); total > 0 && d.Err() == nil {
+			s := history.Sample{Subject: history.Subject{Name: d.Path()}}
+			s.Values[history.Used], s.Values[history.Size] = float32(total-free), float32(total)
+			l.Disks = append(l.Disks, s)
+		}
+	}
+	return l
+}
+
+// RecordLags adds the lag of the groups that this broker coordinates to the charts, until ctx ends.
+// Unlike health it includes the groups that have stopped reading.
+func (r *Reporter) RecordLags(ctx context.Context) error {
+	step := history.Hour.Step()
+	// It looks in the middle of each step, so that a look that is a little late misses none.
+	for sleep.For(ctx, step-time.Since(time.Now().Add(-step/2).Truncate(step).Add(step/2))) == nil {
+		r.recordLags(ctx)
+	}
+	return ctx.Err()
+}
+
+func (r *Reporter) recordLags(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, groupsWait)
+	defer cancel()
+	groups, img := r.Groups.Survey(ctx), r.view.Image()
+	r.addShareOffsets(ctx, groups)
+	for batch, lags := range r.lagBatches(ctx, groups) {
+		var ofTopics, ofPartitions []history.Sample
+		for i, g := range batch {
+			if _, ofReplays := img.ReplayedGroup(g.Group); ofReplays && g.Members == 0 {
+				continue
+			}
+			for topic, partitions := range lags[i] {
+				sum, each := lagSamples(history.Subject{Name: g.Group, Topic: topic}, partitions)
+				ofTopics, ofPartitions = append(ofTopics, sum), append(ofPartitions, each...)
+			}
+		}
+		r.Charts.Store.Add(time.Now(), history.Group, ofTopics...)
+		r.Charts.Store.Add(time.Now(), history.Partition, ofPartitions...)
+	}
+}
+
+// lagSamples returns the lag of a group in a topic, and in each partition where its age is known.
+func lagSamples(of history.Subject, partitions []lag.Partition) (sum history.Sample, each []history.Sample) {
+	sum.Subject = of
+	seconds, records := &sum.Values[history.LagSeconds], &sum.Values[history.LagRecords]
+	*seconds, *records = history.Unknown, history.Unknown
+	for _, p := range partitions {
+		if p.Records >= 0 {
+			*records = max(*records, 0) + float32(p.Records)
+		}
+		if p.Age >= 0 {
+			s := history.Sample{Subject: history.Subject{Name: of.Name, Topic: of.Topic, Partition: p.ID}}
+			s.Values[history.LagSeconds] = float32(p.Age.Seconds())
+			*seconds, each = max(*seconds, s.Values[history.LagSeconds]), append(each, s)
+		}
+	}
+	return sum, each
+}
