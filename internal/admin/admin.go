@@ -39,6 +39,7 @@ type Cluster struct {
 	timeout, wait  time.Duration
 	unheard        time.Duration
 	deniedDescribe *bool // see IsDeniedDescribe; nil while it is not known
+	useErr         error // see WhyUseIsUnknown
 }
 
 // Wait is how long anybody waits for brokers that do not answer, if others do.

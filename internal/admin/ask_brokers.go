@@ -25,6 +25,12 @@ var errLacksAPI = errors.New("it runs Apache Kafka")
 // replies by id. code returns the error code of a response. It fails if the brokers cannot be
 // listed, or if one denies the request.
 func askBrokers[R kmsg.Response](ctx context.Context, c *Cluster, wait time.Duration, code func(R) int16) ([]reply[R], error) {
+	var none R
+	return askBrokersFor(ctx, c, wait, func() kmsg.Request { return none.RequestKind() }, code)
+}
+
+// askBrokersFor is askBrokers with the requests that a function returns, one for each broker.
+func askBrokersFor[Q kmsg.Request, R kmsg.Response](ctx context.Context, c *Cluster, wait time.Duration, request func() Q, code func(R) int16) ([]reply[R], error) {
 	brokers, err := c.admin.ListBrokers(ctx)
 	if err != nil {
 		return nil, err
@@ -36,7 +42,7 @@ func askBrokers[R kmsg.Response](ctx context.Context, c *Cluster, wait time.Dura
 			ctx, cancel := context.WithTimeout(ctx, wait)
 			defer cancel()
 			r, broker := &replies[i], c.client.Broker(int(b.NodeID))
-			req := r.resp.RequestKind()
+			req := request()
 			r.BrokerDetail, r.sent = b, time.Now()
 			resp, err := broker.RetriableRequest(ctx, req)
 			switch r.received = time.Now(); {

@@ -45,6 +45,7 @@ type LogDir struct {
 	TotalBytes int64  `json:"total_bytes" doc:"-1 if unknown"`
 	FreeBytes  int64  `json:"free_bytes" doc:"-1 if unknown"`
 	Cordoned   bool   `json:"cordoned"`
+	Forecast
 }
 
 // Brokers lists the brokers with what they hold, by id. The sizes of a broker that does not answer
@@ -97,6 +98,7 @@ func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 			b.Lag = -1
 		}
 	}
+	c.addForecasts(ctx, rows)
 	slices.SortFunc(rows, func(a, b Broker) int { return int(a.ID) - int(b.ID) })
 	return rows, nil
 }
@@ -131,7 +133,7 @@ func (b *Broker) count(p *Partition) {
 
 func (b *Broker) addDirs(dirs kadm.DescribedLogDirs) {
 	for _, d := range dirs.Sorted() {
-		dir := LogDir{Path: d.Dir, TotalBytes: d.TotalBytes, FreeBytes: d.UsableBytes, Cordoned: d.IsCordoned, Bytes: d.Size()}
+		dir := LogDir{Path: d.Dir, TotalBytes: d.TotalBytes, FreeBytes: d.UsableBytes, Cordoned: d.IsCordoned, Bytes: d.Size(), Forecast: forecastOf(0)}
 		if d.Err != nil {
 			dir.Error = ErrorName(d.Err)
 		}

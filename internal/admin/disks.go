@@ -15,6 +15,50 @@ type Disk struct {
 	Path      string     `json:"path"`
 	Congested float64    `json:"congested" doc:"part of the time, from 0 to 1, in which clients waited for their turn"`
 	Users     []DiskUser `json:"users" doc:"the heaviest first"`
+	Forecast
+}
+
+// A Forecast says when the file system of a log directory will be full, at the rates of the last
+// hour and with the retention of its topics.
+type Forecast struct {
+	Outlook       string `json:"outlook" doc:"filling; stable: it lasts for over a year; unknown, as in a broker's first ten minutes"`
+	FullInSeconds *int64 `json:"full_in_seconds" doc:"null unless it is filling"`
+}
+
+// The values of [Forecast].Outlook.
+const (
+	Filling        = "filling"
+	Stable         = "stable"
+	UnknownOutlook = "unknown"
+)
+
+// forecastOf converts the field FullInSeconds of a response.
+func forecastOf(seconds int64) Forecast {
+	switch {
+	case seconds > 0:
+		return Forecast{Filling, &seconds}
+	case seconds < 0:
+		return Forecast{Outlook: Stable}
+	}
+	return Forecast{Outlook: UnknownOutlook}
+}
+
+// addForecasts fills in those of the log directories of the brokers that are up.
+func (c *Cluster) addForecasts(ctx context.Context, brokers []Broker) {
+	var asking sync.WaitGroup
+	for _, b := range brokers {
+		if b.UptimeSeconds < 0 || len(b.Dirs) == 0 { // it has not responded, or runs Apache Kafka
+			continue
+		}
+		asking.Go(func() {
+			for _, d := range c.disksOf(ctx, b.ID) {
+				if i := slices.IndexFunc(b.Dirs, func(dir LogDir) bool { return dir.Path == d.Path && dir.Error == "" }); i >= 0 {
+					b.Dirs[i].Forecast = d.Forecast
+				}
+			}
+		})
+	}
+	asking.Wait()
 }
 
 // A DiskUser is a class of work at a disk.
@@ -53,7 +97,7 @@ func (c *Cluster) disksOf(ctx context.Context, id int32) (disks []Disk) {
 		for i, u := range d.Users {
 			users[i] = DiskUser(u)
 		}
-		disks = append(disks, Disk{Broker: id, Path: d.Path, Congested: float64(d.CongestedPermille) / 1000, Users: users})
+		disks = append(disks, Disk{Broker: id, Path: d.Path, Congested: float64(d.CongestedPermille) / 1000, Users: users, Forecast: forecastOf(d.FullInSeconds)})
 	}
 	return disks
 }

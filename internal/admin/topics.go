@@ -26,6 +26,7 @@ type Topic struct {
 	RemoteBytes     int64   `json:"remote_bytes" doc:"of its records in the object store"`
 	In              float64 `json:"in" doc:"bytes produced per second, as last measured by the leaders"`
 	Out             float64 `json:"out" doc:"bytes consumed per second"`
+	TopicUse
 }
 
 // IsInternal reports whether a topic is the cluster's own. Lists and patterns leave such a topic
@@ -67,6 +68,8 @@ type TopicDetail struct {
 	Partitions    []Partition       `json:"partitions"`
 	Configs       map[string]string `json:"configs" doc:"the topic's configuration overrides"`
 	ConfigsDenied bool              `json:"configs_denied,omitempty" doc:"configs is empty because the user lacks the DESCRIBE_CONFIGS permission"`
+	Groups        []TopicGroup      `json:"groups" doc:"that read it, as far as the user may describe them; null if unknown"`
+	TopicUse
 }
 
 // A Partition is a partition as `topic describe` and `partition list` print it.
@@ -147,7 +150,9 @@ func filled[T any](list []T) []T {
 // out a topic that was deleted since it was listed.
 func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail) ([]TopicDetail, error) {
 	details := []TopicDetail{}
+	usesOf := c.askUses(ctx, topics)
 	rows := c.Partitions(ctx, topics)
+	uses := usesOf()
 	for some := range slices.Chunk(topics, TopicsPerRequest) {
 		configs, err := c.topicConfigs(ctx, some)
 		if err != nil {
@@ -156,6 +161,7 @@ func (c *Cluster) DescribeTopics(ctx context.Context, topics []kadm.TopicDetail)
 		for _, t := range some {
 			d := TopicDetail{Name: t.Topic, ID: ID(t.ID), Internal: IsInternal(t), Configs: map[string]string{}, Partitions: rows[:len(t.Partitions)]}
 			rows = rows[len(t.Partitions):]
+			uses.addTo(&d)
 			switch err := d.setConfigs(configs[t.Topic]); {
 			case err == nil:
 				details = append(details, d)
@@ -210,12 +216,16 @@ func (c *Cluster) Topics(ctx context.Context, topics []kadm.TopicDetail) ([]Topi
 	if err != nil {
 		return nil, Failed("list brokers", err, "", "")
 	}
+	usesOf := c.askUses(ctx, topics)
 	said := c.leaders(ctx, brokers.NodeIDs())
+	uses := usesOf()
+	c.useErr = uses.err
 	said.correctMetadata(topics...)
 	onDisk, others := c.diskBytes(ctx, topics), said.byTopic()
 	var rows []Topic
 	for _, t := range topics {
 		row := inNumbers(t)
+		row.TopicUse = uses.of(row.ID)
 		sum := others[t.Topic]
 		row.RemoteBytes, row.In, row.Out, row.Bytes = sum.RemoteBytes, sum.In, sum.Out, -1
 		if n, known := onDisk[t.Topic]; known {

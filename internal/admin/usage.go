@@ -13,7 +13,7 @@ import (
 )
 
 // A Usage says who loads a cluster. Rates are sums over the brokers, each of its last 30 to 60
-// seconds.
+// seconds, or else means of a longer period.
 type Usage struct {
 	Users     []ClientRates `json:"users" doc:"the heaviest first; (other) has the load that no broker has attributed"`
 	Clients   []ClientRates `json:"clients" doc:"the heaviest first; (other) has the rest of a user's load"`
@@ -22,6 +22,9 @@ type Usage struct {
 	Followers RackRates     `json:"followers"`
 	Missing   []int32       `json:"missing_brokers" doc:"brokers whose load is not included: they do not respond, or do not count it"`
 	OnlyUser  string        `json:"only_user,omitempty" doc:"the user, if it may not describe the cluster, and so sees only its own load"`
+	Seconds   float64       `json:"seconds,omitempty" doc:"of the period, if one was asked for, as far as it was recorded; a rate times this is its total"`
+	// Traffic has the mean rates of topics during the period, for [Usage.WithPrefixes].
+	Traffic []Topic `json:"-"`
 }
 
 // OfUser returns what a user may see of u without Describe on the cluster. It has no racks.
@@ -29,7 +32,25 @@ func (u Usage) OfUser(user string) Usage {
 	own := func(rows []ClientRates) []ClientRates {
 		return filled(slices.DeleteFunc(slices.Clone(rows), func(r ClientRates) bool { return r.User != user }))
 	}
-	return Usage{Users: own(u.Users), Clients: own(u.Clients), Missing: u.Missing, OnlyUser: user}
+	return Usage{Users: own(u.Users), Clients: own(u.Clients), Missing: u.Missing, OnlyUser: user, Seconds: u.Seconds, Traffic: u.Traffic}
+}
+
+// WithPrefixes returns u with the sums of topics by prefix; see [SumByPrefix]. The rates of a
+// period include topics that were deleted since, if their names pass a test.
+func (u Usage) WithPrefixes(topics []Topic, given []string, passes func(topic string) bool) Usage {
+	if u.Seconds > 0 {
+		topics = slices.Clone(topics)
+		for i := range topics {
+			topics[i].In, topics[i].Out = 0, 0
+		}
+		for _, t := range u.Traffic {
+			if passes(t.Name) {
+				topics = append(topics, t)
+			}
+		}
+	}
+	u.Prefixes = SumByPrefix(topics, given)
+	return u
 }
 
 // ClientRates are the load of a user, or of one of its client ids.
@@ -59,7 +80,7 @@ func (r *RackRates) add(e protocol.UsageEntry, seconds float64) {
 	r.Unknown += float64(e.Fetched-e.SameRack-e.OtherRack) / seconds
 }
 
-// Usage asks all brokers, and fails if none reports. It leaves Prefixes to [SumByPrefix].
+// Usage asks all brokers, and fails if none reports. It leaves Prefixes to [Usage.WithPrefixes].
 func (c *Cluster) Usage(ctx context.Context) (Usage, error) {
 	replies, err := askBrokers(ctx, c, c.wait, func(r *protocol.DescribeUsageResponse) int16 { return r.ErrorCode })
 	if err != nil {
@@ -135,15 +156,18 @@ func (s rateSums) sorted() []ClientRates {
 
 // PrefixBytes are the size of the topics whose names have a prefix.
 type PrefixBytes struct {
-	Prefix      string `json:"prefix" doc:"(internal) has the cluster's own topics"`
-	Topics      int    `json:"topics"`
-	Partitions  int    `json:"partitions"`
-	Bytes       int64  `json:"bytes" doc:"of all replicas, on the brokers that respond; 0 if unknown"`
-	RemoteBytes int64  `json:"remote_bytes" doc:"in the object store"`
+	Prefix      string  `json:"prefix" doc:"(internal) has the cluster's own topics"`
+	Topics      int     `json:"topics"`
+	Partitions  int     `json:"partitions"`
+	Bytes       int64   `json:"bytes" doc:"of all replicas, on the brokers that respond; 0 if unknown"`
+	RemoteBytes int64   `json:"remote_bytes" doc:"in the object store"`
+	Produced    float64 `json:"produced" doc:"bytes per second; 0 if unknown"`
+	Fetched     float64 `json:"fetched" doc:"bytes per second; 0 if unknown"`
 }
 
 // SumByPrefix returns the sizes of topics by prefix, the largest first. A topic counts under the
-// longest of the given prefixes that it has, or else under its [usage.Prefix].
+// longest of the given prefixes that it has, or else under its [usage.Prefix]. One without
+// partitions adds only its rates.
 func SumByPrefix(topics []Topic, given []string) []PrefixBytes {
 	sums := map[string]PrefixBytes{}
 	for _, t := range topics {
@@ -155,7 +179,8 @@ func SumByPrefix(topics []Topic, given []string) []PrefixBytes {
 		}
 		prefix = cmp.Or(prefix, usage.Prefix(t.Name))
 		s := sums[prefix]
-		sums[prefix] = PrefixBytes{prefix, s.Topics + 1, s.Partitions + t.Partitions, s.Bytes + max(t.Bytes, 0), s.RemoteBytes + t.RemoteBytes}
+		sums[prefix] = PrefixBytes{prefix, s.Topics + min(t.Partitions, 1), s.Partitions + t.Partitions, s.Bytes + max(t.Bytes, 0), s.RemoteBytes + t.RemoteBytes,
+			s.Produced + t.In, s.Fetched + t.Out}
 	}
 	return filled(slices.SortedFunc(maps.Values(sums), func(a, b PrefixBytes) int {
 		return cmp.Or(cmp.Compare(b.Bytes+b.RemoteBytes, a.Bytes+a.RemoteBytes), cmp.Compare(a.Prefix, b.Prefix))

@@ -29,9 +29,9 @@ func TestSumUsage(t *testing.T) {
 
 func TestSumByPrefix(t *testing.T) {
 	got := SumByPrefix([]Topic{
-		{Name: "shop.a", Partitions: 1, Bytes: 10}, {Name: "shop.b", Partitions: 2, Bytes: -1}, {Name: "shop.eu.a", Partitions: 4, Bytes: 1, RemoteBytes: 20},
+		{Name: "shop.a", Partitions: 1, Bytes: 10, In: 5}, {Name: "shop.deleted", Out: 7}, {Name: "shop.b", Partitions: 2, Bytes: -1}, {Name: "shop.eu.a", Partitions: 4, Bytes: 1, RemoteBytes: 20},
 	}, []string{"shop.eu.", "shop.e"})
-	if diff := cmp.Diff([]PrefixBytes{{"shop.eu.", 1, 4, 1, 20}, {"shop.", 2, 3, 10, 0}}, got); diff != "" {
+	if diff := cmp.Diff([]PrefixBytes{{"shop.eu.", 1, 4, 1, 20, 0, 0}, {"shop.", 2, 3, 10, 0, 5, 7}}, got); diff != "" {
 		t.Error(diff)
 	}
 }

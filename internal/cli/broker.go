@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,6 +34,7 @@ var brokerListing = listing[admin.Broker]{
 		{title: "FREE", right: true, cell: func(b admin.Broker) string { return sizeOrDash(b.FreeBytes) }},
 		{title: "VERSION", cell: func(b admin.Broker) string { return orDash(b.Version) }},
 		{title: "UPTIME", right: true, cell: uptime},
+		{title: "FULL IN", right: true, cell: func(b admin.Broker) string { return fullIn(b.Dirs...) }},
 		{title: "CONTROLLER", wide: true, cell: func(b admin.Broker) string { return strconv.FormatBool(b.Controller) }},
 	},
 	name: func(b admin.Broker) string { return number(b.ID) },
@@ -55,6 +57,23 @@ func uptime(b admin.Broker) string {
 	}
 }
 
+// fullIn formats when the first of some log directories will be full.
+func fullIn(dirs ...admin.LogDir) string {
+	var seconds []int64
+	for _, d := range dirs {
+		if d.Outlook == admin.Filling {
+			seconds = append(seconds, *d.FullInSeconds)
+		}
+	}
+	switch {
+	case len(seconds) > 0:
+		return humanize.CompactDuration(time.Duration(slices.Min(seconds)) * time.Second)
+	case len(dirs) == 0 || slices.ContainsFunc(dirs, func(d admin.LogDir) bool { return d.Outlook != admin.Stable }):
+		return "-"
+	}
+	return admin.Stable
+}
+
 // shownState is the state for people. To them it matters that a broker gets no new replicas.
 func shownState(b admin.Broker) string {
 	if b.State == "up" && b.Cordoned() {
@@ -73,7 +92,7 @@ func (a *app) brokerRows(ctx context.Context, client *kgo.Client) ([]admin.Broke
 
 func (a *app) brokerList() *cobra.Command {
 	return a.leaf(leaf{
-		use: "list", short: "List brokers with their load, free space, version and uptime.",
+		use: "list", short: "List brokers with their load, free space, time until a disk is full, version and uptime.",
 		example: "ottla broker list\nottla broker list -o json", result: []admin.Broker{},
 		run: a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
 			rows, err := a.brokerRows(ctx, client)
@@ -91,6 +110,7 @@ var dirListing = listing[admin.LogDir]{
 		{title: "PARTITIONS", right: true, cell: func(d admin.LogDir) string { return humanize.Count(d.Partitions) }},
 		{title: "SIZE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.Bytes) }},
 		{title: "FREE", right: true, cell: func(d admin.LogDir) string { return sizeOrDash(d.FreeBytes) }},
+		{title: "FULL IN", right: true, cell: func(d admin.LogDir) string { return fullIn(d) }},
 		{title: "STATE", cell: func(d admin.LogDir) string {
 			switch {
 			case d.Error != "":

@@ -5,14 +5,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
+	"ottla/internal/observe/history"
 )
 
 // usageOrders are the values of --sort.
@@ -45,23 +48,28 @@ func topRows[T any](rows []T, n int) []T { return rows[:min(len(rows), cmp.Or(n,
 func (a *app) clusterUsage() *cobra.Command {
 	var filter usageFilter
 	var prefixes []string
+	var last string
 	return a.leaf(leaf{
-		use: "usage", short: "Show who loads the cluster: traffic by user, client id and rack, and stored bytes by topic prefix.",
-		example: "ottla cluster usage\nottla cluster usage --user shop --sort requests\nottla cluster usage --prefix shop.eu.,shop.us. --top 0 -o json", result: admin.Usage{},
+		use: "usage", short: "Show who loads the cluster: traffic by user, client id and rack, and bytes by topic prefix, now or over the last day or week.",
+		example: "ottla cluster usage\nottla cluster usage --user shop --sort requests\nottla cluster usage --last week\nottla cluster usage --prefix shop.eu.,shop.us. --top 0 -o json", result: admin.Usage{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&filter.user, "user", "", "list only this `user` and its clients")
 			f.StringVar(&filter.order, "sort", "load", "`order` of users and clients: "+usageOrderNames)
 			f.IntVar(&filter.top, "top", 10, "`number` of rows in each list; 0 shows all")
+			f.StringVar(&last, "last", "", "`period` to sum over: hour, day or week (default: the present rates)")
 			f.StringSliceVar(&prefixes, "prefix", nil, "`prefixes` to sum topics by, instead of the first part of their names")
 		},
 		run: func(ctx context.Context, _ []string) error {
+			_, isSpan := history.ParseSpan(last)
 			switch {
+			case last != "" && !isSpan:
+				return usagef("--last %s: choose hour, day or week", last)
 			case usageOrders[filter.order] == nil:
 				return usagef("--sort %s: choose %s", filter.order, usageOrderNames)
 			case filter.top < 0:
 				return usagef("--top %d: specify a number of rows, or 0 for all", filter.top)
 			}
-			u, err := a.askUsage(ctx, prefixes)
+			u, err := a.askUsage(ctx, prefixes, last)
 			if err != nil {
 				return err
 			}
@@ -80,13 +88,18 @@ func (a *app) clusterUsage() *cobra.Command {
 	})
 }
 
-func (a *app) askUsage(ctx context.Context, prefixes []string) (u admin.Usage, err error) {
+func (a *app) askUsage(ctx context.Context, prefixes []string, last string) (u admin.Usage, err error) {
 	client, err := a.dial(ctx)
 	if err != nil {
 		return u, err
 	}
 	defer client.Close()
-	if u, err = a.ask(client).Usage(ctx); err != nil {
+	if span, ok := history.ParseSpan(last); ok {
+		u, err = a.ask(client).UsageOver(ctx, span)
+	} else {
+		u, err = a.ask(client).Usage(ctx)
+	}
+	if err != nil {
 		return u, err
 	}
 	details, err := a.matchTopics(ctx, a.adminOf(client), nil, false, true)
@@ -97,14 +110,25 @@ func (a *app) askUsage(ctx context.Context, prefixes []string) (u admin.Usage, e
 	if u.OnlyUser == "" {
 		topics, err = a.ask(client).Topics(ctx, details)
 	}
-	u.Prefixes = admin.SumByPrefix(topics, prefixes)
-	return u, err
+	return u.WithPrefixes(topics, prefixes, func(string) bool { return true }), err // the brokers have left out the rest
 }
 
 func writeUsage(w io.Writer, u admin.Usage) {
 	rate := func(bytes float64) string { return humanize.Bytes(bytes) + "/s" }
+	load := func(r admin.ClientRates) []string {
+		return []string{fmt.Sprintf("%.1f/s", r.Requests), fmt.Sprintf("%.0f ms/s", 1000*r.Throttled)}
+	}
+	if u.Seconds > 0 {
+		duration := func(seconds float64) string { return humanize.Duration(time.Duration(seconds * float64(time.Second))) }
+		fmt.Fprintf(w, "totals of the last %s; sizes are those of now\n", duration(u.Seconds))
+		fmt.Fprintln(w)
+		rate = func(bytes float64) string { return humanize.Bytes(bytes * u.Seconds) }
+		load = func(r admin.ClientRates) []string {
+			return []string{humanize.Count(int64(math.Round(r.Requests * u.Seconds))), duration(r.Throttled * u.Seconds)}
+		}
+	}
 	figures := func(r admin.ClientRates, names ...string) []string {
-		return append(names, rate(r.Produced), rate(r.Fetched), rate(r.OtherRack), fmt.Sprintf("%.1f/s", r.Requests), fmt.Sprintf("%.0f ms/s", 1000*r.Throttled))
+		return slices.Concat(names, []string{rate(r.Produced), rate(r.Fetched), rate(r.OtherRack)}, load(r))
 	}
 	titles := []string{"PRODUCED", "FETCHED", "CROSS-RACK", "REQUESTS", "THROTTLED"}
 	right := []bool{false, false, true, true, true, true, true}
@@ -119,19 +143,24 @@ func writeUsage(w io.Writer, u admin.Usage) {
 	for _, r := range u.Clients {
 		cells = append(cells, figures(r, r.User, orDash(r.ClientID)))
 	}
-	fmt.Fprintln(w)
-	writeTable(w, cells, right)
+	if u.Seconds == 0 { // the history has no client ids
+		fmt.Fprintln(w)
+		writeTable(w, cells, right)
+	}
 
-	cells = [][]string{{"PREFIX", "TOPICS", "PARTITIONS", "ON DISK", "REMOTE"}}
+	cells = [][]string{{"PREFIX", "TOPICS", "PARTITIONS", "ON DISK", "REMOTE", "PRODUCED", "FETCHED"}}
 	for _, p := range u.Prefixes {
-		onDisk, remote := humanize.Bytes(p.Bytes), humanize.Bytes(p.RemoteBytes)
+		onDisk, remote, produced, fetched := humanize.Bytes(p.Bytes), humanize.Bytes(p.RemoteBytes), rate(p.Produced), rate(p.Fetched)
 		if u.OnlyUser != "" {
 			onDisk, remote = "-", "-"
 		}
-		cells = append(cells, []string{p.Prefix, number(p.Topics), number(p.Partitions), onDisk, remote})
+		if u.OnlyUser != "" && u.Seconds == 0 {
+			produced, fetched = "-", "-"
+		}
+		cells = append(cells, []string{p.Prefix, number(p.Topics), number(p.Partitions), onDisk, remote, produced, fetched})
 	}
 	fmt.Fprintln(w)
-	writeTable(w, cells, right[1:])
+	writeTable(w, cells, append(right[1:], true))
 
 	if u.OnlyUser != "" {
 		return

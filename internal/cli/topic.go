@@ -36,6 +36,8 @@ var topicListing = listing[admin.Topic]{
 		{title: "REMOTE", right: true, wide: true, cell: func(t admin.Topic) string { return humanize.Bytes(t.RemoteBytes) }},
 		{title: "INTERNAL", wide: true, cell: func(t admin.Topic) string { return strconv.FormatBool(t.Internal) }},
 		{title: "ID", wide: true, cell: func(t admin.Topic) string { return t.ID }},
+		{title: "LAST WRITE", right: true, wide: true, cell: func(t admin.Topic) string { return lastUse(t.LastWrite, t.WatchedSince) }},
+		{title: "LAST READ", right: true, wide: true, cell: func(t admin.Topic) string { return lastUse(t.LastRead, t.WatchedSince) }},
 	},
 	name:  func(t admin.Topic) string { return t.Name },
 	empty: "no topics (next: ottla topic create hello)",
@@ -43,15 +45,21 @@ var topicListing = listing[admin.Topic]{
 
 func (a *app) topicList() *cobra.Command {
 	var regex, internal bool
+	var unused string
 	return a.leaf(leaf{
-		use: "list [NAME…]", short: "List topics, optionally filtered by name.",
-		example: "ottla topic list\nottla topic list 'log-*' -o wide\nottla topic list -r '^cdc\\.' -o json",
+		use: "list [NAME…]", short: "List topics, optionally only those that match a name or are unused.",
+		example: "ottla topic list\nottla topic list 'log-*' -o wide\nottla topic list --unused 30d\nottla topic list -r '^cdc\\.' -o json",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.Topic{},
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.BoolVar(&internal, "internal", false, "include internal topics")
+			f.StringVar(&unused, "unused", "", "list only topics without a write or a read for this `duration`, such as 30d")
 		},
 		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
+			quiet, err := parseUnused(unused)
+			if err != nil {
+				return err
+			}
 			adm := kadm.NewClient(client)
 			details, err := a.matchTopics(ctx, adm, args, regex, internal)
 			if err != nil {
@@ -66,6 +74,9 @@ func (a *app) topicList() *cobra.Command {
 			if len(args) > 0 && len(rows) == 0 {
 				a.note("no topic matches")
 				return lines(a, []admin.Topic(nil), nil)
+			}
+			if quiet > 0 {
+				return a.showUnused(c, rows, quiet)
 			}
 			return topicListing.show(a, rows)
 		}),

@@ -39,7 +39,7 @@ func (a *app) topicDescribe() *cobra.Command {
 	var regex bool
 	var names []string
 	return a.leaf(leaf{
-		use: "describe NAME…", short: "Describe topics: partitions, leaders, replicas, ISR, offsets and configuration.",
+		use: "describe NAME…", short: "Describe topics: partitions, leaders, replicas, ISR, offsets, rates, groups and configuration.",
 		example: "ottla topic describe hello\nottla topic describe 'cdc.*' -o json\nottla topic describe hello -o wide",
 		args:    cobra.ArbitraryArgs, complete: a.completeTopics, result: []admin.TopicDetail{},
 		flags: func(f *pflag.FlagSet) {
@@ -71,6 +71,11 @@ func (a *app) topicDescribe() *cobra.Command {
 					a.note("the settings of %s are not shown: that requires the DESCRIBE_CONFIGS permission on the topic", d.Name)
 				}
 			}
+			if len(details) > 0 && a.format != "name" {
+				if err := c.AddGroups(ctx, details); err != nil {
+					a.note("the groups are not shown: %v", err)
+				}
+			}
 			return a.showTopics(details)
 		}),
 	})
@@ -87,5 +92,27 @@ func writeTopic(w io.Writer, d *admin.TopicDetail, wide bool) {
 	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
 		fmt.Fprintf(w, "  %s=%s\n", key, d.Configs[key])
 	}
-	partitionListing.table(w, d.Partitions, wide)
+	withRates := partitionListing
+	if d.TopicUse != (admin.TopicUse{}) { // else no broker measures them
+		withRates.columns = slices.Concat(withRates.columns, rateColumns)
+	}
+	withRates.table(w, d.Partitions, wide)
+	fmt.Fprintf(w, "last write: %s  last read: %s\n", lastUse(d.LastWrite, d.WatchedSince), lastUse(d.LastRead, d.WatchedSince))
+	if len(d.Groups) > 0 {
+		topicGroupListing.table(w, d.Groups, wide)
+	}
+}
+
+var rateColumns = []column[admin.Partition]{
+	{title: "WRITTEN", right: true, cell: func(p admin.Partition) string { return humanize.Bytes(p.In) + "/s" }},
+	{title: "READ", right: true, cell: func(p admin.Partition) string { return humanize.Bytes(p.Out) + "/s" }},
+}
+
+var topicGroupListing = listing[admin.TopicGroup]{
+	columns: []column[admin.TopicGroup]{
+		{title: "GROUP", cell: func(g admin.TopicGroup) string { return g.Name }},
+		{title: "MEMBERS", right: true, cell: func(g admin.TopicGroup) string { return number(g.Members) }},
+		{title: "LAG", right: true, cell: func(g admin.TopicGroup) string { return lagRecords(g.Backlog) }},
+		{title: "BEHIND", right: true, cell: func(g admin.TopicGroup) string { return behind(g.LagSeconds, g.LagEstimated) }},
+	},
 }

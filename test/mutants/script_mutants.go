@@ -566,6 +566,12 @@ var scriptMutants = []mutant{
 		script: "audit-trail-outlasts-disks.txt",
 	},
 	{
+		name: "brokers do not copy the use of topics", file: "internal/broker/charts/peers.go",
+		old:    "Written: t.WrittenMs,",
+		new:    "Written: 0 * t.WrittenMs,",
+		script: "topic-use-outlasts-disks.txt",
+	},
+	{
 		name: "the controller ignores the groups in an Envelope", file: "internal/controller/client/envelope.go",
 		old:    "Groups:    groups,",
 		new:    "Groups:    groups[:0],",

@@ -117,6 +117,7 @@ var menu = []operation{
 	{"quota", adminOp, 1, "rate undo", drawQuota, setQuota},
 	{"policy", adminOp, 1, "partitions for", drawPolicy, enforcePolicy},
 	{"sign-out", adminOp, 1, "sessions", drawSignOut, signOut},
+	{"use", adminOp, 1, "topic for", drawTopic, useTopic},
 	{"inspect", adminOp, 1, "broker", drawInspect, inspectBroker},
 	{"audit-trail", adminOp, 2, "broker", drawInspect, changeAudited},
 	{"acl", adminOp, 1, "topic undo", drawACL, allowReading},
