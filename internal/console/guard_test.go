@@ -57,7 +57,7 @@ func TestOnlyFromHere(t *testing.T) {
 func TestSize(t *testing.T) {
 	const budget = 120_000 // bytes
 	size := 0
-	for _, name := range []string{"index.html", "console.js", "access.js", "changes.js", "console.css", "changes.css", "icon.svg"} {
+	for _, name := range []string{"index.html", "console.js", "charts.js", "access.js", "changes.js", "console.css", "changes.css", "icon.svg"} {
 		body, err := assets.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

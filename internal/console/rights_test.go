@@ -46,7 +46,7 @@ func startSecured(t *testing.T) *secured {
 		}
 	}
 	awaitChanges(t, s.broker)
-	// The console's history may have sampled the groups meanwhile, and pages reuse that sample.
+	// The console may have sampled the groups meanwhile, and pages reuse that sample.
 	await(t, s.admin+"/api/v1/groups", func(page pages.Groups) bool {
 		return len(page.Groups) == 2 && page.Groups[0].Lag+page.Groups[1].Lag == 3
 	})
@@ -89,7 +89,7 @@ func TestDeniedTopic(t *testing.T) {
 	s := startSecured(t)
 	s.grant("ALLOW ALL CLUSTER", "ALLOW ALL TOPIC *", "ALLOW ALL GROUP *", "ALLOW ALL TRANSACTIONAL_ID *", "DENY ALL TOPIC sal…", "DENY ALL TOPIC salaries", "DENY ALL GROUP payroll")
 	for _, path := range []string{
-		"/api/v1/topics", "/api/v1/groups", "/api/v1/groups/billing", "/api/v1/access", "/metrics", "/metrics/partitions", "/metrics/kafka",
+		"/api/v1/topics", "/api/v1/groups", "/api/v1/groups/billing", "/api/v1/history?span=week", "/api/v1/usage?span=day", "/api/v1/access", "/metrics", "/metrics/partitions", "/metrics/kafka",
 	} {
 		if _, body := get(t, s.admin+path); !strings.Contains(body, "salaries") {
 			t.Errorf("%s does not show the topic to a super user: %.500s", path, body)
@@ -102,7 +102,7 @@ func TestDeniedTopic(t *testing.T) {
 	if group := ask[pages.GroupDetail](t, s.vera+"/api/v1/groups/billing"); group.Lag != 1 {
 		t.Errorf("the lag in the visible topic is %d, not 1", group.Lag)
 	}
-	for _, path := range []string{"/debug/log", "/debug/pprof/goroutine", "/api/v1/groups/payroll",
+	for _, path := range []string{"/debug/log", "/debug/pprof/goroutine", "/api/v1/groups/payroll", "/api/v1/groups/payroll/history", "/api/v1/topics/salaries/history",
 		"/api/v1/topics/salaries", "/api/v1/topics/salt", "/api/v1/topics/salaries/records?since=0", "/api/v1/topics/salt/records",
 		"/api/v1/topics/salaries/download", "/api/v1/topics/salaries/reassignments"} { // salt does not exist
 		if resp, body := get(t, s.vera+path); resp.StatusCode != http.StatusForbidden {
@@ -131,7 +131,7 @@ func TestViewer(t *testing.T) {
 	if _, body := get(t, s.vera+"/api/v1/topics/orders"); strings.Contains(body, "86400123") || !strings.Contains(body, `"operations":["READ"]`) {
 		t.Errorf("the topic, without DESCRIBE_CONFIGS: %s", body)
 	}
-	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/configs", "/api/v1/access"} {
+	for _, path := range []string{"/metrics", "/api/v1/cluster", "/api/v1/history", "/api/v1/brokers", "/api/v1/balance", "/api/v1/disks", "/api/v1/disks/history", "/api/v1/configs", "/api/v1/access"} {
 		if resp, body := get(t, s.vera+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "on the cluster") {
 			t.Errorf("%s: status %d: %.500s", path, resp.StatusCode, body)
 		}

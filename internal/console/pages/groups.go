@@ -61,8 +61,8 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 	return page, nil
 }
 
-// visibleGroup returns a group without the topics and transactional ids that the visitor may not
-// describe. The history is of all topics, so it is empty if any was left out.
+// visibleGroup returns a group and its last hour, without the topics and transactional ids that the
+// visitor may not describe.
 func (p *Pages) visibleGroup(whole admin.GroupDetail) (g admin.GroupDetail, history []float32) {
 	g = whole.OnlyTopics(p.seesTopic)
 	for i := range g.Partitions {
@@ -70,10 +70,7 @@ func (p *Pages) visibleGroup(whole admin.GroupDetail) (g admin.GroupDetail, hist
 			g.Partitions[i].WaitsFor = &admin.AwaitedTxn{ProducerID: t.ProducerID, OpenSeconds: t.OpenSeconds}
 		}
 	}
-	if len(g.Partitions) < len(whole.Partitions) {
-		return g, []float32{}
-	}
-	return g, p.history.ofGroup(g.Name)
+	return g, p.lastHourOf(g.Name).LagSeconds
 }
 
 // topicsOf returns the topics that a group reads.
@@ -90,7 +87,7 @@ func topicsOf(g *admin.GroupDetail) []string {
 // A GroupPartition is a partition as a group reads it.
 type GroupPartition struct {
 	admin.GroupPartition
-	History []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; empty for what is beyond 10,000 partitions"`
+	History []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; empty if none was recorded"`
 }
 
 // A GroupDetail is the page of a group.
@@ -127,7 +124,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 	g.Rebalances = p.rebalancesOf(ctx, name)
 	stuck := only(p.readers.Stuck(time.Now(), name), func(s health.Stuck) bool { return p.seesTopic(s.Topic) })
 	partitions := make([]GroupPartition, len(g.Partitions))
-	for i, history := range p.history.ofPartitions(&g) {
+	for i, history := range p.lastHourOfPartitions(ctx, &g) {
 		partitions[i] = GroupPartition{g.Partitions[i], history}
 	}
 	trend := p.trend(&all.groups[i])
@@ -139,7 +136,7 @@ func (p *Pages) Group(ctx context.Context, name string) (GroupDetail, error) {
 		answer = withDeadLetters(answer, &g.BuiltInDeadLetters[i])
 	}
 	return GroupDetail{GroupDetail: g, Partitions: partitions, Answer: answer, Stuck: stuck, BehindAfter: health.BehindAfter.Seconds(), History: history,
-		Timeline: p.history.timeline(), Trend: trend, Operations: p.operations(auth.Group, name, auth.Read, auth.Delete)}, nil
+		Timeline: p.lastHourOf(name).Timeline, Trend: trend, Operations: p.operations(auth.Group, name, auth.Read, auth.Delete)}, nil
 }
 
 // rebalancesOf returns the latest rebalances of a group, or nil if they are unknown.
@@ -206,7 +203,7 @@ func (p *Pages) allGroups(ctx context.Context) (groupList, error) {
 	return all, err
 }
 
-// details describes all groups, and adds how far they are behind to the history.
+// details describes all groups, and notes which of them are stuck or lagging.
 func (s *Source) details(ctx context.Context) (groupList, error) {
 	return remember(ctx, &s.memory, "group details", func(ctx context.Context) (groupList, error) {
 		listed, missing := admin.Groups(ctx, s.admin())
@@ -216,7 +213,7 @@ func (s *Source) details(ctx context.Context) (groupList, error) {
 		all, err := describeWithin(ctx, maxGroupRows(), listed.Sorted(), s.ask().DescribeGroups)
 		if err == nil {
 			now := time.Now()
-			s.history.addGroups(now, all.groups)
+			s.updateLastHour(ctx)
 			s.readers.Look(now, readings(all.groups))
 			s.noteLagging(all.groups)
 		}

@@ -4,8 +4,8 @@
 // has a page open.
 //
 // The cluster is asked at most once a second, or more rarely if it is large, however many pages are
-// open, and not at all for pages while none is. Only for the charts of the last hour it is asked
-// twice a minute; see [Source.Watch]. After an error the next page asks anew.
+// open, and not at all for pages while none is. Only for the groups it is asked twice a
+// minute; see [Source.Watch]. After an error the next page asks anew.
 //
 // A [Source] has these shared answers. [Pages] has the part of them that one visitor may see, and
 // makes changes for that visitor; see [Rights].
@@ -50,11 +50,11 @@ type Source struct {
 	client  *kgo.Client
 	address func() string // see Open
 	registry
-	served  Served
-	memory  memory
-	history history
-	readers health.Readers
-	lagging atomic.Pointer[[]laggingGroup] // as of the last look at the groups; nil before
+	served   Served
+	memory   memory
+	lastHour atomic.Pointer[lastHour] // as of the last look at the groups; nil before
+	readers  health.Readers
+	lagging  atomic.Pointer[[]laggingGroup] // as of the last look at the groups; nil before
 
 	tailTurns   chan struct{} // has an entry for each tail that is reading
 	replayTurns chan struct{} // likewise for replays and counts of dead letters

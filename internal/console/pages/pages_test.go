@@ -3,8 +3,6 @@ package pages
 import (
 	"context"
 	"errors"
-	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -103,66 +101,6 @@ func TestFailureIsNotRemembered(t *testing.T) {
 			t.Errorf("%d, %v", got, err)
 		}
 	})
-}
-
-// TestHistory: a look that did not take place leaves a gap, one that was left out on purpose does
-// not, and a group that is gone is forgotten.
-func TestHistory(t *testing.T) {
-	var h history
-	begin := time.Unix(1_800_000_000, 0)
-	look := func(steps int, in float64) {
-		h.addBrokers(begin.Add(time.Duration(steps)*step), []admin.BrokerLoad{{In: in, Cores: 1, P99: 2 * in}, {In: in, Cores: 1, P99: in}})
-	}
-	groups := func(steps int, lag float64) {
-		h.addGroups(begin.Add(time.Duration(steps)*step), []admin.GroupDetail{{Name: "g", Backlog: admin.Backlog{LagSeconds: &lag}, Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1, Backlog: admin.Backlog{LagSeconds: &lag}}}}})
-	}
-	check := func(what string, got []float32, want ...float32) {
-		t.Helper()
-		if got = got[points-len(want):]; !slices.Equal(got, want) {
-			t.Errorf("%s: %v, want %v", what, got, want)
-		}
-	}
-	look(0, 1)
-	groups(0, 5)
-	look(2, 2)
-	groups(2, 6)
-	look(3, 3)
-	look(4, 4)
-	groups(4, 7.04)
-	check("received", known(&h.brokers.received), -1, 2, -1, 4, 6, 8)
-	check("p99", known(&h.brokers.p99), -1, 2, -1, 4, 6, 8)
-	check("lag", h.ofGroup("g"), -1, 5, -1, 6, 7, 7)
-	check("lag of a partition", h.ofPartitions(&admin.GroupDetail{Name: "g", Partitions: []admin.GroupPartition{{Topic: "t", Partition: 1}}})[0], -1, 5, -1, 6, 7, 7)
-	look(points+4, 2)
-	if len(h.groups)+len(h.partitions) != 0 {
-		t.Errorf("%d groups and %d partitions are remembered", len(h.groups), len(h.partitions))
-	}
-}
-
-// TestHistoryIsBounded: however many groups there are, their history takes 8 MiB at most.
-func TestHistoryIsBounded(t *testing.T) {
-	size := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	var h history
-	before, lag := size(), 1.0
-	for i := range 2 * maxGroups {
-		g := admin.GroupDetail{Name: fmt.Sprintf("a group with a name of some length %d", i), Backlog: admin.Backlog{LagSeconds: &lag}}
-		for partition := range int32(2 * maxPartitions / maxGroups) {
-			g.Partitions = append(g.Partitions, admin.GroupPartition{Topic: "a topic", Partition: partition, Backlog: admin.Backlog{LagSeconds: &lag}})
-		}
-		h.addGroups(time.Unix(1_800_000_000, 0), []admin.GroupDetail{g})
-	}
-	if len(h.groups) != maxGroups || len(h.partitions) != maxPartitions {
-		t.Errorf("%d groups and %d partitions have a history", len(h.groups), len(h.partitions))
-	}
-	if took := size() - before; took > 8<<20 {
-		t.Errorf("it takes %d bytes", took)
-	}
-	runtime.KeepAlive(&h)
 }
 
 // TestStuck: a group with members that stays at a record is stuck there. One without members rests.

@@ -64,5 +64,5 @@ func (p *Pages) trend(whole *admin.GroupDetail) Trend {
 	case isCurrent(whole.LagSeconds):
 		return Steady
 	}
-	return trendOf(p.history.lagsOfGroup(whole.Name))
+	return trendOf(p.lastHourOf(whole.Name).Lag)
 }

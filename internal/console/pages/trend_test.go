@@ -2,9 +2,9 @@ package pages
 
 import (
 	"testing"
-	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/observe/history"
 )
 
 func TestTrend(t *testing.T) {
@@ -32,13 +32,15 @@ func TestTrend(t *testing.T) {
 // less than five minutes behind.
 func TestSlowGroup(t *testing.T) {
 	p := new(Source).For(Unrestricted)
+	var lags []float32
 	for i, want := range [][2]string{
 		{"The group is 24 s behind.", "reports is 24 s behind."},
 		{"The group is 48 s behind.", "reports is 48 s behind."},
 		{"The group is falling behind (72 s so far): it reads less than is written.", "reports is falling behind (72 s so far)."},
 	} {
 		g := admin.GroupDetail{Name: "reports", Backlog: admin.Backlog{Lag: int64(600 * (i + 1)), LagSeconds: new(float64(24 * (i + 1)))}, Members: []admin.GroupMember{{}}, Partitions: []admin.GroupPartition{{}}}
-		p.history.addGroups(time.Unix(1e9, 0).Add(time.Duration(i)*step), []admin.GroupDetail{g})
+		lags = append(lags, float32(g.Lag))
+		p.lastHour.Store(&lastHour{groups: map[string][]admin.Series{g.Name: {{Subject: history.Subject{Name: g.Name}, Metrics: [][]float32{lags, lags}}}}})
 		row := Group{Group: admin.Group{Name: g.Name}, Backlog: admin.Backlog{LagSeconds: g.LagSeconds}, Trend: p.trend(&g)}
 		if got := [2]string{aboutGroup(g, nil, row.Trend).Text, aboutGroups([]Group{row}, false).Text}; got != want {
 			t.Errorf("look %d: %q, want %q", i, got, want)

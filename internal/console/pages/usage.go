@@ -3,11 +3,13 @@ package pages
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"ottla/internal/admin"
 	"ottla/internal/auth"
 	"ottla/internal/base/humanize"
 	"ottla/internal/observe/health"
+	"ottla/internal/observe/history"
 )
 
 // Usage is the page that says who loads the cluster.
@@ -23,11 +25,33 @@ func (p *Pages) Usage(ctx context.Context, user string) (Usage, error) {
 	if err != nil {
 		return Usage{}, err
 	}
+	return p.visibleUsage(ctx, u, user)
+}
+
+// A pastUsage is the usage of a span, as it is remembered.
+type pastUsage struct{ admin.Usage }
+
+// freshAtLeast implements costly.
+func (pastUsage) freshAtLeast() time.Duration { return recorded{}.freshAtLeast() }
+
+// UsageOver is [Pages.Usage] with the mean rates of a span.
+func (p *Pages) UsageOver(ctx context.Context, user string, span history.Span) (Usage, error) {
+	u, err := remember(ctx, &p.memory, "usage "+span.String(), func(ctx context.Context) (pastUsage, error) {
+		u, err := p.ask().UsageOver(ctx, span)
+		return pastUsage{u}, err
+	})
+	if err != nil {
+		return Usage{}, err
+	}
+	return p.visibleUsage(ctx, u.Usage, user)
+}
+
+func (p *Pages) visibleUsage(ctx context.Context, u admin.Usage, user string) (Usage, error) {
 	if !p.mayCluster(auth.Describe) {
 		u = u.OfUser(user)
 	}
 	topics, err := p.visibleTopics(ctx)
-	u.Prefixes = admin.SumByPrefix(topics, nil)
+	u = u.WithPrefixes(topics, nil, p.seesTopic)
 	return Usage{aboutUsage(u), u}, err
 }
 
