@@ -14,7 +14,7 @@ import (
 // recorded. It has no clients.
 func (c *Cluster) UsageOver(ctx context.Context, span history.Span) (Usage, error) {
 	var totals [4]History
-	// Each sum is read before its parts, so that the load in between does not pass for unattributed.
+	// Each sum is read before its parts, so that load in between does not count as (other).
 	for i, kind := range []history.Kind{history.Readers, history.User, history.Broker, history.Topic} {
 		var err error
 		if totals[i], err = c.History(ctx, history.Query{Kind: kind, Span: span, Totals: true}); err != nil {
