@@ -86,6 +86,11 @@ func (t *turn) reassign(name string, id int32, replicas []int32, anyFactor bool)
 	if r := c.record(); r != nil {
 		t.emit(r)
 	}
+	// The replicas no longer show their former order if the target reorders those that stay.
+	former, now := without(p.Replicas, p.Adding...), t.image().PartitionByName(name, id)
+	if now.Reassigning() && now.FormerOrder == nil && !slices.Equal(within(now.Replicas, former), former) && t.image().AtLatestLevel() {
+		t.emit(metadata.FormerOrderRecord(topic.ID, id, former))
+	}
 	return nil
 }
 
@@ -98,6 +103,7 @@ func cancelReassignment(c *change, p *metadata.Partition) error {
 		return refuse(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment, because the ISR would become empty: all its members are being added.")
 	}
 	old := without(p.Replicas, p.Adding...)
+	old = append(within(p.FormerOrder, old), without(old, p.FormerOrder...)...)
 	if c.needs(p.Adding) && c.mode != electUnclean {
 		return refuse(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment, because fewer than min.insync.replicas replicas would have all acknowledged records. "+
 			"Reassign the partition to its old replicas %v instead: the added ones are removed once enough of those are in sync.", old)
@@ -129,8 +135,9 @@ func (t *turn) beginReassignment(c *change, p *metadata.Partition, target []int3
 
 // interleave returns the replicas during a reassignment. Without the removed ones they are the
 // target. Each removed one precedes the replicas that stay and came after it, so that a
-// cancellation restores the order, unless the target reorders those that stay. Kafka appends the
-// removed ones, and so a cancellation changes the preferred leader.
+// cancellation restores the order. Only a target that reorders those that stay then needs a
+// [metadata.FormerOrderRecord]. Kafka appends the removed ones, and so a cancellation changes the
+// preferred leader.
 func interleave(target, current, removing []int32) []int32 {
 	replicas := slices.Clone(target)
 	for i, id := range current {

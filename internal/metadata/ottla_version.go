@@ -27,8 +27,8 @@ func OttlaVersionRecord(level protocol.OttlaVersion) *records.ConfigRecord {
 }
 
 // replayConfig applies a setting, the level of ottla.version, the state of a mirror, a table, a
-// hold, a lineage, the groups of a token, an ended session, the arrival of foreign records, an
-// owner, or a record of replication.go.
+// hold, a lineage, a former order, the groups of a token, an ended session, the arrival of foreign
+// records, an owner, or a record of replication.go.
 func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 	resource := Resource{ResourceType(r.ResourceType), r.ResourceName}
 	if resource != levelResource {
@@ -47,6 +47,8 @@ func (d *Delta) replayConfig(r *records.ConfigRecord) (err error) {
 		return d.setHold(key, r.Value)
 	case prefix == lineagePrefix:
 		return d.setLineage(key, r.Value)
+	case prefix == formerOrderPrefix:
+		return d.setFormerOrder(key, r.Value)
 	case prefix == tokenGroupsPrefix:
 		return d.setTokenGroups(key, r.Value)
 	case prefix == endedSessionPrefix:

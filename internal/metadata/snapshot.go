@@ -27,6 +27,9 @@ func (img *Image) Snapshot(emit func(records.Message)) {
 			if p.Mirrored != nil {
 				emit(MirroredRecord(t.ID, id, p.Mirrored))
 			}
+			if p.FormerOrder != nil {
+				emit(FormerOrderRecord(t.ID, id, p.FormerOrder))
+			}
 			if p.Lineage != nil {
 				emit(LineageRecord(t.ID, id, p.Lineage))
 			}

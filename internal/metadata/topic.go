@@ -78,10 +78,23 @@ type Partition struct {
 	LeaderRecoveryState         RecoveryState
 	Mirrored                    *Mirrored // nil unless a mirror copies the partition, or has copied it
 	Lineage                     *Lineage  // of the last leader that needed one; nil if none did
+	FormerOrder                 []int32   // see [FormerOrderRecord]; nil unless it is being reassigned
 }
 
 // Reassigning reports whether a reassignment of the partition is under way.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
+
+// OutOfSync returns the replicas that make a partition under-replicated: those that are not in the
+// ISR, except for those that a reassignment is adding. Health, metrics, commands and the console
+// all go by it.
+func OutOfSync(replicas, isr, adding []int32) (out []int32) {
+	for _, id := range replicas {
+		if !slices.Contains(isr, id) && !slices.Contains(adding, id) {
+			out = append(out, id)
+		}
+	}
+	return out
+}
 
 // PreferredLeader returns the first replica that no reassignment removes, or NoLeader.
 func (p *Partition) PreferredLeader() int32 {
@@ -109,7 +122,7 @@ func (p *Partition) Equal(q *Partition) bool {
 		p.LeaderRecoveryState == q.LeaderRecoveryState && p.Mirrored.equal(q.Mirrored) && p.Lineage.equal(q.Lineage) &&
 		slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.Directories, q.Directories) && slices.Equal(p.ISR, q.ISR) &&
 		slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR) &&
-		slices.Equal(p.Removing, q.Removing) && slices.Equal(p.Adding, q.Adding)
+		slices.Equal(p.Removing, q.Removing) && slices.Equal(p.Adding, q.Adding) && slices.Equal(p.FormerOrder, q.FormerOrder)
 }
 
 func newPartition(r *records.PartitionRecord) (*Partition, error) {
@@ -153,6 +166,9 @@ func (p *Partition) changedBy(r *records.PartitionChangeRecord) (*Partition, err
 		if f.value != nil {
 			*f.field = f.value
 		}
+	}
+	if !next.Reassigning() {
+		next.FormerOrder = nil
 	}
 	switch {
 	case len(r.Directories) > 0:
