@@ -97,6 +97,8 @@ func CreateFailed(topic string, err error, message *string) error {
 		hint = "ottla broker list shows how many brokers there are"
 	case errors.Is(err, kerr.InvalidTopicException) && strings.Contains(text, "collides"):
 		hint = "'.' and '_' collide in topic names"
+	case errors.Is(err, kerr.InvalidTopicException) && strings.Contains(text, "letter case"):
+		hint = "choose another name, or put log.dirs on a case-sensitive volume"
 	case errors.Is(err, kerr.InvalidTopicException):
 		hint = "a topic name has at most 249 letters, digits, '.', '_' and '-'"
 	case isTooManyPartitions(err, text):

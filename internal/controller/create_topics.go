@@ -86,6 +86,9 @@ func (t *turn) createTopic(req *kmsg.CreateTopicsRequestTopic, rt *kmsg.CreateTo
 	if other := t.colliding(req.Topic); other != "" {
 		return refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", req.Topic, other)
 	}
+	if err := t.checkLetterCase(req.Topic); err != nil {
+		return err
+	}
 	if records.IsDeadLetterTopic(req.Topic) {
 		var err error
 		if req, err = t.deadLetterTopicRequest(req.Topic); err != nil {

@@ -35,3 +35,21 @@ func (t *turn) colliding(name string) string {
 	}
 	return ""
 }
+
+// checkLetterCase refuses a name that differs from an existing topic's only in letter case, if a
+// broker's file system would give the partitions of both the same directories. Any broker counts,
+// because replicas move.
+func (t *turn) checkLetterCase(name string) error {
+	for b := range t.image().Brokers() {
+		if !b.IgnoresCase() {
+			continue
+		}
+		for topic := range t.image().Topics() {
+			if len(topic.Name) == len(name) && strings.EqualFold(topic.Name, name) {
+				return refuse(kerr.InvalidTopicException, "Topic '%s' differs from an existing topic only in letter case, which the file system of broker %d ignores.", name, b.ID)
+			}
+		}
+		break
+	}
+	return nil
+}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -46,6 +47,12 @@ type FeatureRange struct {
 // Cordoned reports whether no log directory of the broker takes new replicas (KIP-1066).
 func (b *Broker) Cordoned() bool {
 	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(d uuid.UUID) bool { return !slices.Contains(b.CordonedLogDirs, d) })
+}
+
+// IgnoresCase reports whether a log directory of the broker takes two names that differ only in
+// letter case for the same.
+func (b *Broker) IgnoresCase() bool {
+	return slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == protocol.FeatureIgnoresCase })
 }
 
 // RackName returns the broker's rack; empty if it has none.

@@ -48,6 +48,11 @@ func CheckRollingUpgrade(supported, finalized OttlaVersion) error {
 	return nil
 }
 
+// FeatureIgnoresCase is among the features with which a broker registers if the file system of one
+// of its log directories ignores letter case. It is never finalized. Controllers of Apache Kafka
+// and of earlier releases store a feature that they do not know, and give it no meaning.
+const FeatureIgnoresCase = "ottla.ignores.case"
+
 // NodeFeatures returns what a node of ottla registers with: [Features], and then ottla.version. The
 // caller owns the slice.
 func NodeFeatures() []Feature {

@@ -144,7 +144,11 @@ func (l *Lifecycle) Registration(endpoints []config.Endpoint) *kmsg.BrokerRegist
 		at.Name, at.Host, at.Port, at.SecurityProtocol = e.Name, e.Host, uint16(e.Port), e.ProtocolCode()
 		req.Listeners = append(req.Listeners, at)
 	}
-	for _, f := range protocol.NodeFeatures() {
+	features := protocol.NodeFeatures()
+	if slices.ContainsFunc(l.dirs.Data(), func(d *storage.Dir) bool { return d.Err() == nil && d.IgnoresCase() }) {
+		features = append(features, protocol.Feature{Name: protocol.FeatureIgnoresCase, Max: 1})
+	}
+	for _, f := range features {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)
