@@ -16,10 +16,12 @@ import (
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t)
+	writers := map[string]*kgo.Client{}
 	for _, id := range []string{"shop/1", "payroll"} {
 		writer, err := kgo.NewClient(kgo.SeedBrokers(s.broker.Addr()), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
 		check(t, err)
 		defer writer.Close()
+		writers[id] = writer
 		check(t, writer.BeginTransaction())
 		check(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "salaries"}).FirstErr())
 	}
@@ -44,5 +46,11 @@ func TestTransactions(t *testing.T) {
 	await(t, s.admin+"/api/v1/transactions", func(p pages.Transactions) bool {
 		return p.Answer.Text == "1 transaction is open." && p.Transactions[0].ID == "payroll"
 	})
+	if ended := ask[pages.Transactions](t, s.admin+"/api/v1/transactions").Transactions[1]; ended.State != "CompleteAbort" || ended.TimeoutMs != 600_000 {
+		t.Errorf("after the abort: %+v", ended)
+	}
+	if err := writers["shop/1"].EndTransaction(t.Context(), kgo.TryCommit); err == nil {
+		t.Error("the fenced producer has committed")
+	}
 	refused(t, abort, `{"name":"shop/1"}`, http.StatusBadRequest, "no open transaction")
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 )
 
@@ -35,6 +36,7 @@ func (m *Machine) initProducerID(op Op, req *kmsg.InitProducerIDRequest) {
 	switch t.state() {
 	case ongoing:
 		m.abort(t, Fenced)
+		op.onlyAborts = protocol.IsAdministrative(&req.UnknownTags)
 		m.wait(t, op)
 	case prepareCommit, prepareAbort:
 		m.wait(t, op)
@@ -68,6 +70,12 @@ func (m *Machine) renew(t *transaction, op Op, req *kmsg.InitProducerIDRequest) 
 		v.PreviousProducerID = t.last.PreviousProducerID // this response may be lost as well
 	case v.ProducerEpoch < maxEpoch:
 		v.ProducerEpoch++
+		// No producer follows an administrator's abort, so the id goes on showing how its last
+		// transaction has ended. This is the second epoch after the fenced producer's, so no
+		// request of that producer looks repeated.
+		if op.onlyAborts && t.state() == completeAbort {
+			v.TransactionStatus = int8(completeAbort)
+		}
 	case op.NewProducerID == nil:
 		m.reply(NeedProducerID{})
 		return
@@ -79,7 +87,9 @@ func (m *Machine) renew(t *transaction, op Op, req *kmsg.InitProducerIDRequest) 
 
 // begin writes the state of a new producer and answers with it.
 func (m *Machine) begin(id string, v *records.TransactionLogValue, req *kmsg.InitProducerIDRequest) {
-	v.TransactionTimeoutMs = req.TransactionTimeoutMillis
+	if v.TransactionTimeoutMs == 0 || !protocol.IsAdministrative(&req.UnknownTags) { // an administrator's is a placeholder
+		v.TransactionTimeoutMs = req.TransactionTimeoutMillis
+	}
 	v.TransactionPartitions, v.TransactionStartTimestampMs, v.NextProducerID = nil, -1, -1
 	m.write(id, v, req.ProducerEpoch)
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)

@@ -47,6 +47,8 @@ type Op struct {
 	// Principal becomes the owner of a transactional id that has none. It may be empty.
 	Principal            string
 	ClientID, ClientHost string // for the log
+
+	onlyAborts bool // it is an administrator's InitProducerId, and has aborted a transaction
 }
 
 // Writes reports whether the operation usually writes a record, so that it need not be tried while
