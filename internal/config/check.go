@@ -59,6 +59,9 @@ func Check(s Sources) (*Report, error) {
 	}
 	if len(errs) == 0 {
 		report.Differences = c.differences()
+		for _, w := range c.FactorWarnings(1) {
+			report.Warnings = append(report.Warnings, w.String())
+		}
 		for _, w := range c.listenerWarnings() {
 			if why, ignored := strings.CutPrefix(w.Message, "is ignored: "); ignored {
 				wrong[w.Key] = Finding{Verdict: "ignored", Why: why}

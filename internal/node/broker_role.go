@@ -129,6 +129,9 @@ func (b *brokerRole) register(ctx context.Context) error {
 // serve accepts the connections of clients, and starts the tasks that need a broker in service.
 // Then it waits until it is known whether other brokers reach this one, or until ctx ends.
 func (b *brokerRole) serve(ctx context.Context) {
+	for _, w := range b.node.view.Static.FactorWarnings(b.node.view.Image().UsableBrokers()) {
+		b.node.logger.Warn("configuration", "key", w.Key, "warning", w.Message, "origin", w.Origin.From)
+	}
 	b.node.listeners.Serve(protocol.OnBroker, b.node.tasks.start)
 	for _, s := range b.started {
 		if s.serve != nil {
