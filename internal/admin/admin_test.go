@@ -55,7 +55,7 @@ func TestHealth(t *testing.T) {
 		{"one does not answer", []brokerAnswer{{}, {err: io.EOF}}, false, "Broker 2 does not respond"},
 		{"none of ottla's", []brokerAnswer{{err: io.EOF, foreign: true}, {err: io.EOF, foreign: true}}, false, "1 partition is offline, 1 partition is under-replicated"},
 	} {
-		h := judge(m, test.answers)
+		h := judge(m, test.answers, nil)
 		var got []string
 		for _, p := range h.Problems {
 			got = append(got, p.What)
@@ -65,7 +65,7 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	status := ClusterStatus{ClusterID: "c", Controller: 1, Brokers: 2, Topics: 1, Partitions: 3, Offline: 1, UnderReplicated: 2, NotPreferred: 1}
-	if diff := cmp.Diff(status, inTotal(m, 1)); diff != "" {
+	if diff := cmp.Diff(status, inTotal(m, new(leaders), 1)); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -88,7 +88,7 @@ func TestHealthOfQuorum(t *testing.T) {
 			{ID: 2, Role: "follower", LastFetch: test.lastFetch}, {ID: 3, Role: "follower", LastFetch: at(0)}, {ID: 2, Role: "observer", LastFetch: at(0)}}}
 		for _, told := range []brokerAnswer{{}, {problems: quorum.problems(now)}} {
 			var got []string
-			h := judge(kadm.Metadata{}, []brokerAnswer{told})
+			h := judge(kadm.Metadata{}, []brokerAnswer{told}, nil)
 			h.add(quorum.problems(now))
 			for _, p := range h.Problems {
 				got = append(got, p.What)
@@ -109,9 +109,21 @@ func TestLeaders(t *testing.T) {
 	s := leaders{partitions: map[topicpartition.ByName]leadership{}, silent: map[int32]bool{2: true}}
 	s.add(1, &protocol.DescribeReplicasResponse{Topics: []protocol.DescribeReplicasResponseTopic{{Topic: "t",
 		Partitions: []protocol.DescribeReplicasResponsePartition{{Followers: []protocol.DescribeReplicasResponseFollower{{BrokerID: 2}}}}}}})
-	s.correctMetadata(topic)
-	if row := inNumbers(topic); row.UnderReplicated != 1 || row.Offline != 1 {
+	if row := inNumbers(topic, &s); row.UnderReplicated != 1 || row.Offline != 1 {
 		t.Errorf("partition 0 lacks a replica, 1 its leader: %+v", row)
+	}
+}
+
+// TestAdditionsOfApache: without a word from the leader, the controller's list of reassignments
+// says which replicas are being added.
+func TestAdditionsOfApache(t *testing.T) {
+	topic := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Topic: "t", Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}}}
+	adding := additions{{Topic: "t"}: {2}}
+	if row := inNumbers(topic, &leaders{adding: adding}); row.UnderReplicated != 0 || row.Reassigning != 1 {
+		t.Errorf("%+v", row)
+	}
+	if h := judge(kadm.Metadata{Topics: kadm.TopicDetails{"t": topic}}, nil, adding); len(h.Problems) > 0 {
+		t.Errorf("%+v", h)
 	}
 }
 

@@ -18,7 +18,7 @@ type Broker struct {
 	Controller bool     `json:"controller" doc:"it is the active controller"`
 	Leaders    int      `json:"leaders" doc:"partitions that it leads"`
 	Replicas   int      `json:"replicas"`
-	OutOfSync  int      `json:"out_of_sync" doc:"its replicas that are out of sync"`
+	OutOfSync  int      `json:"out_of_sync" doc:"its replicas that are out of sync, and are not being added"`
 	Lag        int64    `json:"lag" doc:"largest lag of its replicas, in records; -1 if unknown"`
 	Bytes      int64    `json:"bytes" doc:"size of its logs; -1 if unknown"`
 	FreeBytes  int64    `json:"free_bytes" doc:"space left in its log directories; -1 if unknown"`
@@ -80,8 +80,7 @@ func (c *Cluster) Brokers(ctx context.Context) ([]Broker, error) {
 		add(b, "fenced")
 	}
 	m.Topics.EachPartition(func(d kadm.PartitionDetail) {
-		p := Partition{Topic: d.Topic, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR}
-		said.correct(&p)
+		p := said.corrected(d)
 		for _, id := range p.Replicas {
 			if i, known := at[id]; known {
 				rows[i].count(&p)
@@ -126,7 +125,7 @@ func (b *Broker) count(p *Partition) {
 	if p.Leader == b.ID {
 		b.Leaders++
 	}
-	if !slices.Contains(p.ISR, b.ID) {
+	if slices.Contains(p.OutOfSync(), b.ID) {
 		b.OutOfSync++
 	}
 }

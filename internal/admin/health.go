@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/base/duty"
+	"ottla/internal/base/topicpartition"
+	"ottla/internal/metadata"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 )
@@ -24,9 +26,20 @@ type ClusterHealth struct {
 	Problems []health.Problem `json:"problems" doc:"worst first"`
 }
 
-// Health asks every broker what is wrong with it. The first that answers also speaks for the
-// cluster.
+// Health returns the problems of the cluster, one for each cause.
 func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
+	h, err := c.healthInDetail(ctx)
+	if err != nil {
+		return h, err
+	}
+	h.Problems = health.JoinCauses(h.Problems)
+	h.add(nil)
+	return h, nil
+}
+
+// healthInDetail asks every broker what is wrong with it. The first that answers also speaks for
+// the cluster.
+func (c *Cluster) healthInDetail(ctx context.Context) (ClusterHealth, error) {
 	m, err := c.admin.Metadata(ctx)
 	if err != nil {
 		return ClusterHealth{}, Failed("fetch metadata", err, "", "")
@@ -47,9 +60,13 @@ func (c *Cluster) Health(ctx context.Context) (ClusterHealth, error) {
 			return ClusterHealth{}, Failed("check the cluster's health", a.err, "", "")
 		}
 	}
-	h := judge(m, answers)
+	var adding additions
+	if !slices.ContainsFunc(answers, func(a brokerAnswer) bool { return a.err == nil }) {
+		adding = c.additions(ctx)
+	}
+	h := judge(m, answers, adding)
 	if slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.What == health.NobodyLeads }) {
-		return h, nil // the quorum would not answer, and all else on that connection would wait for it
+		return h, nil // the quorum would not answer
 	}
 	ctx, cancel = context.WithTimeout(ctx, c.wait)
 	defer cancel()
@@ -81,7 +98,7 @@ func askHealth(ctx context.Context, client *kgo.Client, broker int32) brokerAnsw
 	out := brokerAnswer{problems: []health.Problem{}}
 	for i, p := range resp.Problems {
 		out.problems = append(out.problems, health.Problem{Severity: health.Severity(p.Severity), What: p.What, Means: p.Means,
-			Since: time.UnixMilli(p.SinceMs).UTC(), Path: p.Path, OfNode: p.OfNode, Broker: broker})
+			Since: time.UnixMilli(p.SinceMs).UTC(), Path: p.Path, OfNode: p.OfNode, Broker: broker, Kind: health.Kind(p.Kind), Culprit: p.Culprit})
 		if i < len(resp.Duties) {
 			out.problems[i].Duty = duty.Name(resp.Duties[i])
 		}
@@ -90,8 +107,8 @@ func askHealth(ctx context.Context, client *kgo.Client, broker int32) brokerAnsw
 }
 
 // judge joins the answers of all brokers. Apache's brokers have none; then the problems are those
-// that the metadata show.
-func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
+// that the metadata and adding show.
+func judge(m kadm.Metadata, answers []brokerAnswer, adding additions) ClusterHealth {
 	h := ClusterHealth{Problems: []health.Problem{}}
 	told := false // a broker has spoken for the cluster
 	for i, a := range answers {
@@ -111,7 +128,7 @@ func judge(m kadm.Metadata, answers []brokerAnswer) ClusterHealth {
 		}
 	}
 	if !told {
-		h.Problems = append(h.Problems, health.Problems(health.Facts{Unheard: m.Controller < 0, Partitions: partitionsOf(m)})...)
+		h.Problems = append(h.Problems, health.Problems(health.Facts{Unheard: m.Controller < 0, Partitions: partitionsOf(m, adding)})...)
 	}
 	h.Problems = health.JoinCertificates(h.Problems)
 	h.add(nil)
@@ -131,11 +148,12 @@ func (h *ClusterHealth) add(problems []health.Problem) {
 }
 
 // partitionsOf yields the partitions in a cluster's metadata. Their MinISR is unknown, and so 0.
-func partitionsOf(m kadm.Metadata) func(yield func(health.Partition) bool) {
+func partitionsOf(m kadm.Metadata, adding additions) func(yield func(health.Partition) bool) {
 	return func(yield func(health.Partition) bool) {
 		for _, t := range m.Topics.Sorted() {
 			for _, p := range t.Partitions.Sorted() {
-				if !yield(health.Partition{Topic: t.Topic, ID: p.Partition, Led: p.Leader >= 0, Replicas: len(p.Replicas), ISR: len(p.ISR), Lacking: health.Lacking(p.Replicas, p.ISR)}) {
+				lacking := metadata.OutOfSync(p.Replicas, p.ISR, adding[topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}])
+				if !yield(health.Partition{Topic: t.Topic, ID: p.Partition, Led: p.Leader >= 0, Replicas: len(p.Replicas), ISR: len(p.ISR), Lacking: lacking}) {
 					return
 				}
 			}

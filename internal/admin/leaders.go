@@ -21,7 +21,9 @@ import (
 // can be out of date, while a majority of the controllers is gone. Apache's brokers say nothing.
 type leaders struct {
 	partitions map[topicpartition.ByName]leadership
-	silent     map[int32]bool // brokers that do not answer
+	silent     map[int32]bool                    // brokers that do not answer
+	unopened   map[topicpartition.ByName][]int32 // the brokers that cannot open their replica
+	adding     additions                         // only if one of the brokers is Apache's
 }
 
 // A leadership is what a leader says of its followers.
@@ -32,21 +34,21 @@ type leadership struct {
 
 // leaders asks brokers about the partitions of some topics, or of all.
 func (c *Cluster) leaders(ctx context.Context, brokers []int32, topics ...string) *leaders {
-	ctx, cancel := context.WithTimeout(ctx, c.wait)
+	limited, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
 	answers := make([]*protocol.DescribeReplicasResponse, len(brokers))
 	errs := make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, id := range brokers {
 		asking.Go(func() {
-			answer, err := c.client.Broker(int(id)).Request(ctx, &protocol.DescribeReplicasRequest{Topics: topics})
+			answer, err := c.client.Broker(int(id)).Request(limited, &protocol.DescribeReplicasRequest{Topics: topics})
 			if errs[i] = err; err == nil {
 				answers[i] = answer.(*protocol.DescribeReplicasResponse)
 			}
 		})
 	}
 	asking.Wait()
-	l := &leaders{partitions: map[topicpartition.ByName]leadership{}, silent: map[int32]bool{}}
+	l := &leaders{partitions: map[topicpartition.ByName]leadership{}, silent: map[int32]bool{}, unopened: map[topicpartition.ByName][]int32{}}
 	for i, id := range brokers {
 		if errs[i] != nil {
 			l.silent[id] = isSilent(errs[i])
@@ -58,6 +60,9 @@ func (c *Cluster) leaders(ctx context.Context, brokers []int32, topics ...string
 			l.add(id, answers[i])
 		}
 	}
+	if c.unheard == 0 && slices.ContainsFunc(errs, func(err error) bool { return err != nil && !isSilent(err) }) {
+		l.adding = c.additions(ctx)
+	}
 	return l
 }
 
@@ -68,6 +73,9 @@ func isSilent(err error) bool {
 }
 
 func (s *leaders) add(broker int32, answer *protocol.DescribeReplicasResponse) {
+	for _, tp := range answer.Unopened {
+		s.unopened[tp] = append(s.unopened[tp], broker)
+	}
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
 			tp := topicpartition.ByName{Topic: t.Topic, Partition: p.Partition}
@@ -80,8 +88,11 @@ func (s *leaders) add(broker int32, answer *protocol.DescribeReplicasResponse) {
 
 // correct takes over what a partition's leader says of it.
 func (s *leaders) correct(p *Partition) {
-	l, ok := s.partitions[topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}]
+	tp := topicpartition.ByName{Topic: p.Topic, Partition: p.Partition}
+	l, ok := s.partitions[tp]
 	p.Silent = !ok && s.silent[p.Leader]
+	p.Offline = filled(slices.Concat(p.Offline, without(s.unopened[tp], p.Offline)))
+	p.Adding = filled(s.adding[tp])
 	if !ok || l.LeaderEpoch < p.LeaderEpoch {
 		if len(p.Replicas) == 1 && p.Leader >= 0 && !p.Silent {
 			p.Lag = 0
@@ -93,23 +104,18 @@ func (s *leaders) correct(p *Partition) {
 	for _, f := range l.Followers {
 		inSync[f.BrokerID] = f.InSync
 		p.Lag = max(p.Lag, f.Lag)
+		if f.Adding && !slices.Contains(p.Adding, f.BrokerID) {
+			p.Adding = append(p.Adding, f.BrokerID)
+		}
 	}
 	p.ISR = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !inSync[id] })
 }
 
-// correctMetadata takes over what the partitions' leaders say of them. A partition whose leader
-// does not answer is left without one.
-func (s *leaders) correctMetadata(topics ...kadm.TopicDetail) {
-	for _, t := range topics {
-		for id, d := range t.Partitions {
-			p := Partition{Topic: d.Topic, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR}
-			if s.correct(&p); p.Silent {
-				p.Leader = -1
-			}
-			d.Leader, d.ISR = p.Leader, p.ISR
-			t.Partitions[id] = d
-		}
-	}
+// corrected returns a partition of the metadata with what the brokers say of it. It has no offsets.
+func (s *leaders) corrected(d kadm.PartitionDetail) Partition {
+	p := Partition{Topic: d.Topic, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR}
+	s.correct(&p)
+	return p
 }
 
 // byTopic adds up what leaders say of the partitions of each topic: what remote storage has, and
@@ -162,8 +168,11 @@ func (c *Cluster) Partitions(ctx context.Context, topics []kadm.TopicDetail) []P
 		names = append(names, t.Topic)
 	}
 	for _, p := range rows {
-		if p.Leader >= 0 && !slices.Contains(brokers, p.Leader) {
-			brokers = append(brokers, p.Leader)
+		// A follower that is out of sync may be unable to open its replica.
+		for _, id := range append(without(without(p.Replicas, p.ISR), p.Offline), p.Leader) {
+			if id >= 0 && !slices.Contains(brokers, id) {
+				brokers = append(brokers, id)
+			}
 		}
 	}
 	s := c.leaders(ctx, brokers, names...)

@@ -46,6 +46,9 @@ func (c *Cluster) Controller(ctx context.Context) int32 {
 
 // activeController is like Controller, and also returns why none is known.
 func (c *Cluster) activeController(ctx context.Context) (int32, error) {
+	if c.unheard > 0 {
+		return -1, errors.New(health.NobodyLeads)
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()
 	s, err := c.Quorum(ctx)
@@ -55,6 +58,14 @@ func (c *Cluster) activeController(ctx context.Context) (int32, error) {
 	return s.Leader, nil
 }
 
+// A slowRequest is one that franz-go sends on its connection for requests that have a timeout. A
+// broker holds DescribeQuorum for as long as there is no active controller. On the usual connection
+// all later responses would wait for it, and the broker would look unresponsive.
+type slowRequest struct{ kmsg.AdminRequest }
+
+func (slowRequest) Timeout() int32   { return 0 }
+func (slowRequest) SetTimeout(int32) {}
+
 // Quorum describes the controllers that decide, and who follows the metadata log.
 func (c *Cluster) Quorum(ctx context.Context) (QuorumStatus, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
@@ -62,7 +73,8 @@ func (c *Cluster) Quorum(ctx context.Context) (QuorumStatus, error) {
 	t.Topic = records.MetadataTopic
 	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, c.client)
+	answer, err := c.client.Request(ctx, slowRequest{req})
+	resp, _ := answer.(*kmsg.DescribeQuorumResponse)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

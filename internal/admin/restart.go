@@ -164,7 +164,7 @@ func restartNode(ctx context.Context, c *Cluster, n *RestartedNode, done []Resta
 // checkHealth returns the worst problem that holds up a rolling restart, or nil. current is the id
 // of the node that has just been restarted, or -1.
 func checkHealth(ctx context.Context, c *Cluster, done []RestartedNode, current int32) error {
-	h, err := c.Health(ctx)
+	h, err := c.healthInDetail(ctx)
 	if err != nil {
 		return err
 	}
@@ -178,8 +178,8 @@ func checkHealth(ctx context.Context, c *Cluster, done []RestartedNode, current 
 
 // holdsUpRestart reports whether a problem is critical, or says that the quorum cannot rely on the
 // current node yet. A stalled duty counts only at the nodes that are done: elsewhere the restart
-// may be its remedy.
+// may be its remedy. It is also the remedy of a setting that keeps a topic from being created.
 func holdsUpRestart(p health.Problem, done []RestartedNode, current int32) bool {
 	isDone := slices.ContainsFunc(done, func(n RestartedNode) bool { return n.ID == p.Broker })
-	return p.Severity == health.Critical && (p.Duty == "" || isDone) || p.What == health.ControllerNotReady(current)
+	return p.Severity == health.Critical && (p.Duty == "" || isDone) && p.Kind != health.TopicNotCreated || p.What == health.ControllerNotReady(current)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/uuid"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol/records"
 )
 
@@ -20,7 +21,8 @@ type Topic struct {
 	Internal        bool    `json:"internal"`
 	Partitions      int     `json:"partitions"`
 	Replicas        int     `json:"replicas" doc:"of its first partition"`
-	UnderReplicated int     `json:"under_replicated" doc:"partitions with fewer in-sync replicas than replicas"`
+	UnderReplicated int     `json:"under_replicated" doc:"partitions with a replica that is out of sync, and is not being added"`
+	Reassigning     int     `json:"reassigning" doc:"partitions to which a reassignment is adding a replica"`
 	Offline         int     `json:"offline" doc:"partitions without a responsive leader"`
 	Bytes           int64   `json:"bytes" doc:"of its replicas on the brokers' disks; -1 if unknown"`
 	RemoteBytes     int64   `json:"remote_bytes" doc:"of its records in the object store"`
@@ -33,15 +35,19 @@ type Topic struct {
 // out. Brokers flag only some of them.
 func IsInternal(t kadm.TopicDetail) bool { return t.IsInternal || records.IsClusterTopic(t.Topic) }
 
-// inNumbers counts what the metadata has of a topic.
-func inNumbers(t kadm.TopicDetail) Topic {
+// inNumbers counts what the metadata has of a topic, and what the brokers have said.
+func inNumbers(t kadm.TopicDetail, said *leaders) Topic {
 	r := Topic{Name: t.Topic, ID: ID(t.ID), Internal: IsInternal(t), Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas()}
-	for _, p := range t.Partitions {
-		if p.Leader < 0 {
+	for _, d := range t.Partitions {
+		p := said.corrected(d)
+		if p.isOffline() || p.Silent {
 			r.Offline++
 		}
-		if len(p.ISR) < len(p.Replicas) {
+		if len(p.OutOfSync()) > 0 {
 			r.UnderReplicated++
+		}
+		if len(p.Adding) > 0 {
+			r.Reassigning++
 		}
 	}
 	return r
@@ -50,7 +56,7 @@ func inNumbers(t kadm.TopicDetail) Topic {
 // TopicsWithoutSizes is [Cluster.Topics] for a user who may not describe the cluster.
 func TopicsWithoutSizes(topics []kadm.TopicDetail) (rows []Topic) {
 	for _, t := range topics {
-		row := inNumbers(t)
+		row := inNumbers(t, new(leaders))
 		row.Bytes = -1
 		rows = append(rows, row)
 	}
@@ -81,7 +87,8 @@ type Partition struct {
 	LeaderEpoch int32   `json:"leader_epoch"`
 	Replicas    []int32 `json:"replicas"`
 	ISR         []int32 `json:"isr"`
-	Offline     []int32 `json:"offline_replicas"`
+	Offline     []int32 `json:"offline_replicas" doc:"their broker is fenced, their log directory has failed, or they cannot be opened"`
+	Adding      []int32 `json:"adding_replicas" doc:"that a reassignment is adding"`
 	MinISR      int     `json:"min_isr" doc:"min.insync.replicas; 0 if unknown, or if all replicas are in sync"`
 	Lag         int64   `json:"lag" doc:"largest lag of a replica, in records; -1 if unknown"`
 	Start       int64   `json:"start_offset" doc:"-1 if unknown"`
@@ -90,17 +97,30 @@ type Partition struct {
 	Out         float64 `json:"out" doc:"bytes consumed per second"`
 }
 
+// OutOfSync returns the brokers whose replicas make the partition under-replicated.
+func (p Partition) OutOfSync() []int32 { return metadata.OutOfSync(p.Replicas, p.ISR, p.Adding) }
+
+func (p Partition) isOffline() bool { return p.Leader < 0 || slices.Contains(p.Offline, p.Leader) }
+
+// IsTroubled reports whether anything is wrong with the partition or one of its replicas.
+func (p Partition) IsTroubled() bool {
+	state := p.State()
+	return state != "ok" && state != "reassigning" || len(p.Offline) > 0
+}
+
 // State returns the state of a partition in a word. The leader of a silent one does not answer.
 func (p Partition) State() string {
 	switch inSync, wanted := len(p.ISR), min(p.MinISR, len(p.Replicas)); {
-	case p.Leader < 0:
+	case p.isOffline():
 		return "offline"
 	case p.Silent:
 		return "silent"
-	case inSync == len(p.Replicas):
-		return "ok"
 	case inSync < wanted:
 		return "under-min-isr"
+	case len(p.OutOfSync()) == 0 && len(p.Adding) > 0:
+		return "reassigning"
+	case len(p.OutOfSync()) == 0:
+		return "ok"
 	case inSync == wanted:
 		return "at-min-isr"
 	}
@@ -130,7 +150,7 @@ func Offsets(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail) [
 		for _, p := range t.Partitions.Sorted() {
 			rows = append(rows, Partition{
 				Topic: t.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-				Replicas: filled(p.Replicas), ISR: filled(p.ISR), Offline: filled(p.OfflineReplicas),
+				Replicas: filled(p.Replicas), ISR: filled(p.ISR), Offline: filled(p.OfflineReplicas), Adding: []int32{},
 				Lag: -1, Start: known(starts, t.Topic, p.Partition), End: known(ends, t.Topic, p.Partition),
 			})
 		}
@@ -220,11 +240,10 @@ func (c *Cluster) Topics(ctx context.Context, topics []kadm.TopicDetail) ([]Topi
 	said := c.leaders(ctx, brokers.NodeIDs())
 	uses := usesOf()
 	c.useErr = uses.err
-	said.correctMetadata(topics...)
 	onDisk, others := c.diskBytes(ctx, topics), said.byTopic()
 	var rows []Topic
 	for _, t := range topics {
-		row := inNumbers(t)
+		row := inNumbers(t, said)
 		row.TopicUse = uses.of(row.ID)
 		sum := others[t.Topic]
 		row.RemoteBytes, row.In, row.Out, row.Bytes = sum.RemoteBytes, sum.In, sum.Out, -1

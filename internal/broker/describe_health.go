@@ -20,7 +20,7 @@ func (b *Broker) describeHealth(ctx context.Context, req *protocol.DescribeHealt
 	problems := b.status.Problems()
 	resp := &protocol.DescribeHealthResponse{Problems: each(problems, func(p health.Problem) protocol.DescribeHealthResponseProblem {
 		return protocol.DescribeHealthResponseProblem{Severity: string(p.Severity), What: p.What, Means: p.Means,
-			SinceMs: p.Since.UnixMilli(), Path: p.Path, OfNode: p.OfNode}
+			SinceMs: p.Since.UnixMilli(), Path: p.Path, OfNode: p.OfNode, Kind: string(p.Kind), Culprit: p.Culprit}
 	})}
 	if slices.ContainsFunc(problems, func(p health.Problem) bool { return p.Duty != "" }) {
 		resp.Duties = each(problems, func(p health.Problem) string { return string(p.Duty) })

@@ -2,10 +2,12 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/auth"
+	"ottla/internal/base/topicpartition"
 	"ottla/internal/broker/report"
 	"ottla/internal/errcode"
 	"ottla/internal/protocol"
@@ -36,9 +38,14 @@ func (b *Broker) describeReplicas(ctx context.Context, req *protocol.DescribeRep
 		}
 		p := protocol.DescribeReplicasResponsePartition{Partition: s.ID(), LeaderEpoch: s.LeaderEpoch, RemoteBytes: tiered, In: v.In, Out: v.Out}
 		for _, f := range s.Followers {
-			p.Followers = append(p.Followers, protocol.DescribeReplicasResponseFollower{BrokerID: f.Broker, InSync: f.InSync, Lag: f.Lag})
+			p.Followers = append(p.Followers, protocol.DescribeReplicasResponseFollower{BrokerID: f.Broker, InSync: f.InSync, Lag: f.Lag, Adding: slices.Contains(s.Adding, f.Broker)})
 		}
 		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, p)
+	}
+	for p := range b.Replicas.Partitions {
+		if p.OpenFailure() != nil && (len(wanted) == 0 || wanted[p.Topic()]) {
+			resp.Unopened = append(resp.Unopened, topicpartition.ByName{Topic: p.Topic(), Partition: p.ID()})
+		}
 	}
 	return resp
 }

@@ -26,7 +26,7 @@ func (b *Broker) metadata(ctx context.Context, r *transport.Request) (transport.
 			t.Topic = nil // Java clients that ask by id have an empty name beside it
 		}
 	}
-	var forbidden map[string]bool
+	var forbidden map[string]int16
 	if b.wantsCreation(req) {
 		forbidden = b.createMissing(ctx, req)
 	}
@@ -53,8 +53,8 @@ func (b *Broker) metadata(ctx context.Context, r *transport.Request) (transport.
 	resp.Topics = make([]kmsg.MetadataResponseTopic, 0, len(req.Topics))
 	for i := range req.Topics {
 		t := v.named(ctx, req, &req.Topics[i])
-		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code && forbidden[*t.Topic] {
-			t.ErrorCode, r.ErrorCode = kerr.PolicyViolation.Code, kerr.PolicyViolation.Code
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code && forbidden[*t.Topic] != 0 {
+			t.ErrorCode, r.ErrorCode = forbidden[*t.Topic], forbidden[*t.Topic]
 		}
 		resp.Topics = append(resp.Topics, t)
 	}

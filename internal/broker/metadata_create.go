@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/broker/autocreate"
 	"ottla/internal/metadata"
 )
 
@@ -33,8 +33,8 @@ func (b *Broker) createsTopics(req *kmsg.MetadataRequest) bool {
 
 // createMissing creates the request's missing topics with the default settings, and waits until
 // this broker knows them. Some clients cannot cope with an error in their first answer. It
-// returns the topics that a policy or a limit forbids.
-func (b *Broker) createMissing(ctx context.Context, req *kmsg.MetadataRequest) (forbidden map[string]bool) {
+// returns the error codes of the topics that a policy, a limit or a collision of names forbids.
+func (b *Broker) createMissing(ctx context.Context, req *kmsg.MetadataRequest) (forbidden map[string]int16) {
 	var topics []kmsg.CreateTopicsRequestTopic
 	img := b.view.Image()
 	for i := range req.Topics {
@@ -48,9 +48,11 @@ func (b *Broker) createMissing(ctx context.Context, req *kmsg.MetadataRequest) (
 	if len(topics) == 0 {
 		return nil
 	}
-	forbidden = map[string]bool{}
+	forbidden = map[string]int16{}
 	for _, t := range b.Topics.Create(ctx, topics) {
-		forbidden[t.Topic] = t.ErrorCode == kerr.PolicyViolation.Code
+		if autocreate.IsForbidden(t.ErrorCode) {
+			forbidden[t.Topic] = t.ErrorCode
+		}
 	}
 	return forbidden
 }

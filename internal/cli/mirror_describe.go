@@ -159,10 +159,16 @@ func (a *app) writeMirror(w io.Writer, m *MirrorDescribed) {
 	if len(m.Partitions) > 0 {
 		fmt.Fprintln(w)
 	}
+	rows := slices.Clone(m.Partitions)
+	for i := range rows {
+		if m.State == protocol.Paused && rows[i].Phase == protocol.PhaseMirroring { // a pause changes no phase
+			rows[i].Phase = "paused"
+		}
+	}
 	if a.format == "wide" {
-		mirroredPartitionListing.shortTable(a, w, m.Partitions)
+		mirroredPartitionListing.shortTable(a, w, rows)
 	} else {
-		mirroredTopicListing.shortTable(a, w, mirroredTopics(m.Partitions))
+		mirroredTopicListing.shortTable(a, w, mirroredTopics(rows))
 	}
 	a.writeMirrorProblems(w, &m.Mirror)
 }
@@ -248,7 +254,7 @@ func (a *app) writeMirrorProblems(w io.Writer, m *mirrors.Mirror) {
 	}
 	names, messages := map[protocol.MirrorProblem][]string{}, map[protocol.MirrorProblem][]string{}
 	for _, p := range m.Partitions {
-		if name := partitionName(p.Topic, p.Partition); p.Problem != "" {
+		if name := partitionName(p.Topic, p.Partition); m.HasOwnProblem(p) {
 			names[p.Problem], messages[p.Problem] = append(names[p.Problem], name), append(messages[p.Problem], name+": "+p.Message)
 		}
 	}

@@ -27,11 +27,11 @@ func (a *app) partitionList() *cobra.Command {
 		flags: func(f *pflag.FlagSet) {
 			f.BoolVarP(&regex, "regex", "r", false, "treat names as regular expressions instead of globs")
 			f.BoolVar(&internal, "internal", false, "include internal topics; any filter such as --offline implies this")
-			f.BoolVar(&under, "under-replicated", false, "only partitions with fewer in-sync replicas than replicas")
+			f.BoolVar(&under, "under-replicated", false, "only partitions with a replica that is out of sync, and is not being added")
 			f.BoolVar(&underMinISR, "under-min-isr", false, "only partitions with fewer in-sync replicas than min.insync.replicas")
 			f.BoolVar(&atMinISR, "at-min-isr", false, "only under-replicated partitions with exactly min.insync.replicas in-sync replicas")
-			f.BoolVar(&offline, "offline", false, "only partitions without a leader")
-			f.BoolVar(&troubled, "troubled", false, "only partitions that match any of these filters")
+			f.BoolVar(&offline, "offline", false, "only partitions without a leader, or whose leader cannot open them")
+			f.BoolVar(&troubled, "troubled", false, "only partitions that match any of these filters, or have an offline replica")
 			f.BoolVar(&notPreferred, "not-preferred", false, "only partitions whose leader is not the preferred replica")
 		},
 		run: a.withClient(func(ctx context.Context, client *kgo.Client, args []string) error {
@@ -43,7 +43,7 @@ func (a *app) partitionList() *cobra.Command {
 			c := a.ask(client)
 			rows := slices.DeleteFunc(c.Partitions(ctx, topics), func(p admin.Partition) bool {
 				state := p.State()
-				return under && len(p.ISR) == len(p.Replicas) || offline && state != "offline" || troubled && state == "ok" ||
+				return under && len(p.OutOfSync()) == 0 || offline && state != "offline" || troubled && !p.IsTroubled() ||
 					underMinISR && state != "under-min-isr" || atMinISR && state != "at-min-isr" ||
 					notPreferred && (p.Leader < 0 || len(p.Replicas) == 0 || p.Leader == p.Replicas[0])
 			})

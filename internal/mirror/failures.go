@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/humanize"
+	"ottla/internal/protocol"
 )
 
 // failures are the errors of a connection that are not those of one partition, by what has failed.
@@ -63,10 +64,14 @@ func (f *failures) note(what string, err error) {
 	}
 }
 
-// problems returns a sentence for each failure that has lasted.
+// problems returns a sentence for each failure that has lasted. A source that is down is the
+// only one, since it causes the others.
 func (f *failures) problems() (sentences []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if down := f.all[protocol.MirrorSourceDown]; down.isProblem() {
+		return []string{sentence(protocol.MirrorSourceDown, down.Err)}
+	}
 	for _, what := range slices.Sorted(maps.Keys(f.all)) {
 		if failure := f.all[what]; failure.isProblem() {
 			sentences = append(sentences, sentence(what, failure.Err))

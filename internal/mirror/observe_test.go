@@ -2,7 +2,6 @@ package mirror_test
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/mirrors"
 	"ottla/internal/observe/health"
 	"ottla/internal/protocol"
 	"ottla/internal/transport/memnet"
@@ -131,15 +131,13 @@ func TestLostSourceIsTheOnlyProblem(t *testing.T) {
 		b.awaitCopy(a, "orders")
 		must(t, a.node.Close())
 		time.Sleep(time.Minute) // longer than a transaction may take here
-		for _, p := range b.node.Problems() {
-			if p.Kind != health.MirrorBlocked {
-				t.Errorf("%+v", p)
-			}
+		if problems := b.node.Problems(); len(problems) != 1 || problems[0].What != "Mirror m cannot follow its source" {
+			t.Errorf("%+v", problems)
 		}
-		if problems := fmt.Sprint(b.node.Problems()); !strings.Contains(problems, "Mirror m on broker 1 cannot follow its source") {
-			t.Error(problems)
+		if m := b.await("a problem", func(m mirrors.Mirror) bool { return m.ProblemCount > 0 }); m.ProblemCount != 1 || !strings.HasPrefix(m.Problems[0], protocol.MirrorSourceDown) {
+			t.Errorf("%d problems: %q", m.ProblemCount, m.Problems)
 		}
-		b.expectSeries(b.metrics, map[string][2]float64{"link_problems m": {1, 9}, "lag_seconds m": {55, 120}})
+		b.expectSeries(b.metrics, map[string][2]float64{"link_problems m": {1, 1}, "lag_seconds m": {55, 120}})
 		producers, describeErr := b.admin.DescribeProducers(t.Context(), map[string]map[int32]struct{}{"orders": {0: {}}})
 		hanging, err := admin.FindHangingTxns(t.Context(), admin.New(b.client, time.Minute), nil, time.Minute)
 		must(t, errors.Join(describeErr, err))

@@ -70,7 +70,7 @@ func (w *watcher) run() {
 		if w.mirror.State == protocol.Promoted {
 			err = nil // the source may be gone by now
 		}
-		w.failures.note("the source does not respond", err)
+		w.failures.note(protocol.MirrorSourceDown, err)
 		if gap.Wait(w.ctx) != nil {
 			return
 		}

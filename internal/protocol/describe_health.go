@@ -18,5 +18,7 @@ type DescribeHealthResponseProblem struct {
 	Severity, What, Means string
 	SinceMs               int64 // since 1970
 	Path                  string
-	OfNode                bool // the asked broker's own; no other tells of it
+	OfNode                bool   // the asked broker's own; no other tells of it
+	Kind                  string `own:"added"`
+	Culprit               string `own:"added"`
 }

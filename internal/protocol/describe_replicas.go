@@ -1,5 +1,7 @@
 package protocol
 
+import "ottla/internal/base/topicpartition"
+
 // A DescribeReplicasRequest asks a broker how the followers of the partitions that it leads are
 // doing. It knows that by itself, also while no controller answers.
 type DescribeReplicasRequest struct {
@@ -13,6 +15,8 @@ type DescribeReplicasResponse struct {
 	ErrorCode int16
 	UnheardMs int64 // for how long no active controller has answered the broker; 0 if one does
 	Topics    []DescribeReplicasResponseTopic
+	// Unopened are the broker's replicas that cannot be opened, whether it leads them or not.
+	Unopened []topicpartition.ByName `own:"added"`
 }
 
 // A DescribeReplicasResponseTopic is a topic of a [DescribeReplicasResponse].
@@ -34,4 +38,5 @@ type DescribeReplicasResponseFollower struct {
 	BrokerID int32
 	InSync   bool
 	Lag      int64 // records that it lacks
+	Adding   bool  `own:"added"` // a reassignment is adding it
 }

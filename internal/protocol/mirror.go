@@ -384,3 +384,7 @@ type FetchMirrorSourceResponse struct {
 	Start, End   int64
 	Batches      []byte // the last may be incomplete
 }
+
+// MirrorSourceDown begins the sentence among the Problems of a [MirrorStatus] that says that the
+// broker cannot query the source. The mirror's other failures then follow from that.
+const MirrorSourceDown = "The source does not respond"

@@ -28,7 +28,7 @@ func TestOwnMessages(t *testing.T) {
 			&UndeleteRecordsResponse{GraceMs: 1 << 40, Partitions: []UndeleteRecordsResponsePartition{{0, 7, "m", -1, -1, -1}, {3, 0, "", 1 << 40, 2, 1}}}},
 		{new(DescribeFormationRequest), &DescribeFormationResponse{NodeID: 3, Incarnation: uuid.UUID{1, 15: 2}, ClusterID: "c", Proposed: "p", Voters: "1, 3"}},
 		{&DescribeReplicasRequest{Topics: []string{"t", "u"}}, &DescribeReplicasResponse{UnheardMs: 1 << 40, Topics: []DescribeReplicasResponseTopic{{"t",
-			[]DescribeReplicasResponsePartition{{3, 7, 1 << 40, []DescribeReplicasResponseFollower{{2, true, 0}, {1, false, 1 << 40}}, 1.5, 0}, {Followers: []DescribeReplicasResponseFollower{}}}}}}},
+			[]DescribeReplicasResponsePartition{{3, 7, 1 << 40, []DescribeReplicasResponseFollower{{2, true, 0, false}, {1, false, 1 << 40, true}}, 1.5, 0}, {Followers: []DescribeReplicasResponseFollower{}}}}}}},
 	} {
 		h, body, err := ParseRequestHeader(AppendRequest(nil, c.req, 9, nil)[4:], nil)
 		if err != nil {

@@ -147,6 +147,7 @@ func (p *Partition) settle() {
 	}
 	p.mu.Unlock()
 	if waits {
+		p.openFailure.Set(errVanished)
 		p.set.logger.Error("replica directory is missing; waiting for another leader before recreating it", "topic", p.topic, "partition", p.id, "error", errVanished.Error())
 		return
 	}
@@ -172,6 +173,7 @@ func (p *Partition) settle() {
 			break
 		}
 	}
+	p.openFailure.Set(nil)
 	p.dir.Load().settled.Add(1)
 	p.markComplete()
 	p.set.fetchers.follow(&p.follower)
@@ -180,6 +182,7 @@ func (p *Partition) settle() {
 // retryOrFail has settle called again if the cause of err can pass. Otherwise it takes the replica
 // offline.
 func (p *Partition) retryOrFail(doing string, err error) {
+	p.openFailure.Set(err)
 	switch {
 	case errors.As(err, new(*storage.ExhaustedError)) && p.dir.Load().failure.Load() == nil:
 		p.set.logger.Warn("no disk space or file descriptors for a replica yet, trying again", "topic", p.topic, "partition", p.id, "error", err.Error())
@@ -288,6 +291,15 @@ func (p *Partition) failed(doing string, err error) {
 	}
 	p.set.logger.Error(doing, "topic", p.topic, "partition", p.id, "error", err.Error())
 	p.retire(&OfflineError{Dir: p.dir.Load().path, Err: err})
+}
+
+// OpenFailure returns why the replica cannot be opened, or nil. It is nil in a log directory that
+// has failed, which is reported as a whole.
+func (p *Partition) OpenFailure() error {
+	if p.view.Load().err == nil || p.dir.Load().failure.Load() != nil {
+		return nil
+	}
+	return p.openFailure.Get()
 }
 
 // retire ends the replica for good: it serves nothing any more, for err. It returns the log, nil if

@@ -39,15 +39,26 @@ func (s *Set) Due(txnTimeout time.Duration) (due []duty.Work) {
 	return due
 }
 
-// openingDue returns the commits of a leader that has yet to open its log or to begin its epoch. It
-// refuses clients until then, though the metadata name it. It advances while others become ready in
-// its directory, whose worker takes them in turn.
+// openingDue returns the opening of a replica after an attempt has failed, whether or not it is
+// retried. Otherwise it returns the commits of a leader that has yet to open its log or to begin
+// its epoch. It refuses clients until then, though the metadata name it. It advances while others
+// become ready in its directory, whose worker takes them in turn.
 func (p *Partition) openingDue(v *view) (w duty.Work, ok bool) {
+	if err := p.OpenFailure(); err != nil {
+		return duty.Work{Duty: duty.Open, Awaited: p.isNamedLeader(), Err: err}, true
+	}
 	w = duty.Work{Duty: duty.Commit, Progress: p.dir.Load().settled.Load(), Awaited: true, Err: errNotLeadingYet}
 	return w, v.leader == p.set.nodeID && errors.Is(v.err, ErrOpening)
 }
 
-var errNotLeadingYet = errors.New("the leader cannot open its log or begin its epoch; this broker's log may say why")
+// isNamedLeader reports whether the metadata names this broker as the leader. The view of a retired
+// replica does not follow the metadata.
+func (p *Partition) isNamedLeader() bool {
+	m := p.set.Image().Partition(p.topicID, p.id)
+	return m != nil && m.Leader == p.set.nodeID
+}
+
+var errNotLeadingYet = errors.New("the leader has yet to open its log or to begin its epoch")
 
 // commitDue returns the commit that a client of a leader waits for. Below min.insync.replicas the
 // leader owes none: it refuses such clients.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"ottla/internal/base/duty"
 	"ottla/internal/base/uuid"
 	"ottla/internal/record"
 	"ottla/internal/replica/state"
@@ -26,6 +27,9 @@ type Partition struct {
 	// beganTracking says that trackNewProducers has had an effect since the replica last joined the
 	// ISR. Only the goroutine that applies the metadata uses it.
 	beganTracking bool
+	// openFailure is why the last attempt to open the log, or to prepare it for its role, has
+	// failed.
+	openFailure duty.LastError
 
 	metrics *topicMetrics
 	// received and sent count bytes of batches that clients wrote and read here.

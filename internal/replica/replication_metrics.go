@@ -9,7 +9,7 @@ import (
 var (
 	replicasDesc        = prometheus.NewDesc("ottla_replicas", "Replicas on this broker.", nil, nil)
 	leadersDesc         = prometheus.NewDesc("ottla_leaders", "Partitions that this broker leads.", nil, nil)
-	underReplicatedDesc = prometheus.NewDesc("ottla_under_replicated_partitions", "Partitions led here whose replicas are not all in sync.", nil, nil)
+	underReplicatedDesc = prometheus.NewDesc("ottla_under_replicated_partitions", "Partitions led here whose replicas are not all in sync. One that a reassignment is adding does not count.", nil, nil)
 	underMinISRDesc     = prometheus.NewDesc("ottla_under_min_isr_partitions", "Partitions led here with fewer than min.insync.replicas in sync.", nil, nil)
 	atMinISRDesc        = prometheus.NewDesc("ottla_at_min_isr_partitions",
 		"Under-replicated partitions led here with just min.insync.replicas in sync: one less, and acks=all is refused.", nil, nil)

@@ -1,6 +1,9 @@
 package replica
 
-import "ottla/internal/replica/state"
+import (
+	"ottla/internal/metadata"
+	"ottla/internal/replica/state"
+)
 
 // A ReplicationStatus says how the replicas of a partition are doing that this broker leads. A
 // leader knows this by itself, also while no controller answers.
@@ -9,6 +12,7 @@ type ReplicationStatus struct {
 	LeaderEpoch int32
 	MinISR      int // min.insync.replicas
 	Followers   []FollowerStatus
+	Adding      []int32 // the brokers whose replicas a reassignment is adding; shared
 }
 
 // A FollowerStatus says how a follower is doing.
@@ -32,11 +36,22 @@ func (s *ReplicationStatus) InSync() int {
 // Replicas returns the number of replicas.
 func (s *ReplicationStatus) Replicas() int { return 1 + len(s.Followers) }
 
-// Shortage compares the replicas in sync with all of them, and with min.insync.replicas. A
+// OutOfSync returns the brokers whose replicas make the partition under-replicated.
+func (s *ReplicationStatus) OutOfSync() []int32 {
+	var lagging []int32
+	for _, f := range s.Followers {
+		if !f.InSync {
+			lagging = append(lagging, f.Broker)
+		}
+	}
+	return metadata.OutOfSync(lagging, nil, s.Adding)
+}
+
+// Shortage compares the replicas in sync with those that should be, and with min.insync.replicas. A
 // partition is atMinISR if acks=all is refused once another replica drops out.
 func (s *ReplicationStatus) Shortage() (underReplicated, underMinISR, atMinISR bool) {
 	inSync, wanted := s.InSync(), min(s.MinISR, s.Replicas())
-	underReplicated = inSync < s.Replicas()
+	underReplicated = len(s.OutOfSync()) > 0
 	return underReplicated, inSync < wanted, underReplicated && inSync == wanted
 }
 
@@ -63,7 +78,7 @@ func (p *Partition) replicationStatus(s *ReplicationStatus) bool {
 	if p.mu.state.Role() != state.Leader {
 		return false
 	}
-	s.LeaderEpoch = p.mu.state.Registration().LeaderEpoch
+	s.LeaderEpoch, s.Adding = p.mu.state.Registration().LeaderEpoch, p.mu.target.Adding
 	followers := p.mu.state.Followers()
 	for i := range followers {
 		f := &followers[i]

@@ -40,7 +40,7 @@ func TestNoCoordinator(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
 		check(1, "__transaction_state", kerr.InvalidReplicationFactor)
-		if n := strings.Count(w.log.String(), "no coordinator is available"); n != 1 {
+		if n := strings.Count(w.log.String(), "cannot be created"); n != 1 {
 			t.Errorf("the log speaks of it %d times:\n%s", n, &w.log)
 		}
 		check(0, "__consumer_offsets", kerr.CoordinatorNotAvailable)
@@ -58,7 +58,7 @@ func TestInvalidSettingOfCoordinatorTopic(t *testing.T) {
 		w.startAll()
 		defer w.stopAll()
 		mustAsk[*kmsg.FindCoordinatorResponse](b, &kmsg.FindCoordinatorRequest{Version: 4, CoordinatorKeys: []string{"g"}})
-		if log := w.log.String(); !strings.Contains(log, "no coordinator is available") || !strings.Contains(log, "segment.bytes") {
+		if log := w.log.String(); !strings.Contains(log, "cannot be created") || !strings.Contains(log, "segment.bytes") {
 			t.Errorf("the log does not name the setting:\n%s", log)
 		}
 	})

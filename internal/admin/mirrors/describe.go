@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,6 +41,7 @@ type Mirror struct {
 	// Spec has no client properties.
 	Spec protocol.MirrorSpec `json:"-"`
 
+	sourceDown  bool     // see HasOwnProblem
 	differences []string // the Notes that are about topics
 }
 
@@ -204,6 +206,7 @@ func merge(status *protocol.MirrorStatus, views []brokerView) Mirror {
 		m.Partitions[i] = newPartition(&status.Partitions[i])
 		at[m.Partitions[i].key()] = i
 	}
+	var reported []string
 	for _, v := range views {
 		if v.err != nil {
 			m.Problems = append(m.Problems, fmt.Sprintf("Broker %d does not respond: %s.", v.broker, admin.ErrorName(v.err)))
@@ -213,8 +216,8 @@ func merge(status *protocol.MirrorStatus, views []brokerView) Mirror {
 			continue
 		}
 		for _, problem := range v.mirrors[i].Problems {
-			if !slices.Contains(m.Problems, problem) {
-				m.Problems = append(m.Problems, problem)
+			if !slices.Contains(reported, problem) {
+				reported = append(reported, problem)
 			}
 		}
 		for _, n := range v.notes {
@@ -232,8 +235,19 @@ func merge(status *protocol.MirrorStatus, views []brokerView) Mirror {
 			}
 		}
 	}
+	// Each broker has its own words for a source that is down, and for what follows from that.
+	if i := slices.IndexFunc(reported, func(text string) bool { return strings.HasPrefix(text, protocol.MirrorSourceDown) }); i >= 0 {
+		reported, m.sourceDown = reported[i:i+1], true
+	}
+	m.Problems = append(m.Problems, reported...)
 	m.sumUp()
 	return m
+}
+
+// HasOwnProblem reports whether a partition of the mirror has a problem other than a source that is
+// down, which is among Problems.
+func (m *Mirror) HasOwnProblem(p Partition) bool {
+	return p.Problem != "" && (p.Problem != protocol.MirrorBlocked || !m.sourceDown)
 }
 
 func (m *Mirror) sumUp() {
@@ -243,7 +257,7 @@ func (m *Mirror) sumUp() {
 		if p.Partition == 0 {
 			m.TopicCount++
 		}
-		if p.Problem != "" {
+		if m.HasOwnProblem(p) {
 			m.ProblemCount++
 		}
 	}

@@ -16,10 +16,11 @@ type Name string
 
 // The duties of a node.
 const (
-	Commit      Name = "commit"      // makes a leader's records durable on its in-sync replicas
-	DiskRead    Name = "disk_read"   // one read of a file
-	DiskWrite   Name = "disk_write"  // one write or sync of a file
-	RemoteRead  Name = "remote_read" // reads records from the object store
+	Commit      Name = "commit"       // makes a leader's records durable on its in-sync replicas
+	Open        Name = "open_replica" // opens a replica's log, after an attempt has failed
+	DiskRead    Name = "disk_read"    // one read of a file
+	DiskWrite   Name = "disk_write"   // one write or sync of a file
+	RemoteRead  Name = "remote_read"  // reads records from the object store
 	TxnMarkers  Name = "transaction_markers"
 	Transaction Name = "open_transaction" // moves a leader's last stable offset
 	Repair      Name = "repair"
@@ -35,7 +36,7 @@ const (
 
 // Names are all duties, the most urgent first.
 var Names = []Name{
-	Commit, DiskWrite, DiskRead, RemoteRead, TxnMarkers, Transaction, Repair, Replication, Flush, Retention, Compaction, Upload, DeadLetters, Mirror, Table,
+	Open, Commit, DiskWrite, DiskRead, RemoteRead, TxnMarkers, Transaction, Repair, Replication, Flush, Retention, Compaction, Upload, DeadLetters, Mirror, Table,
 }
 
 // Work is a part of a duty that is due now. Work that is done, paused or not needed is not listed.

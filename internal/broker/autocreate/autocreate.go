@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,10 +21,10 @@ import (
 
 // A Creator creates topics for one broker. Many goroutines use it.
 type Creator struct {
-	view        *view.View
-	forward     func(context.Context, kmsg.Request) kmsg.Response
-	logger      *slog.Logger
-	uncreatable sync.Map // internal topic → why it could not be created, as was logged last
+	view     *view.View
+	forward  func(context.Context, kmsg.Request) kmsg.Response
+	logger   *slog.Logger
+	refusals refusals
 }
 
 // New returns a creator whose requests forward passes to the active controller.
@@ -68,8 +67,17 @@ func (a *Creator) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 const creationWait = 2 * time.Second
 
 // Create creates topics with the rights of the session in ctx, and waits for up to creationWait
-// until this broker knows them.
+// until this broker knows them. Clients wait for these topics, so it notes the refusals, see
+// [Creator.Refusals].
 func (a *Creator) Create(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
+	results := a.create(ctx, topics)
+	for i := range results {
+		a.noteRefusal(topics, &results[i])
+	}
+	return results
+}
+
+func (a *Creator) create(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
 	ctx, cancel := context.WithTimeout(ctx, creationWait)
 	defer cancel()
 	return a.CreateTopics(ctx, &kmsg.CreateTopicsRequest{Version: createTopicsVersion, Topics: topics, TimeoutMillis: int32(creationWait.Milliseconds())}).Topics
@@ -81,16 +89,16 @@ func (a *Creator) InternalTopic(ctx context.Context, name string) (*metadata.Top
 	if t := a.view.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
-	created := a.CreateAsNode(ctx, a.NewTopic(name))
+	created := a.Create(auth.AsNode(ctx), []kmsg.CreateTopicsRequestTopic{a.NewTopic(name)})[0]
 	if t := a.view.Image().TopicByName(name); t != nil {
 		return t, nil
 	}
 	return nil, a.notCreated(&created)
 }
 
-// CreateAsNode creates a topic with the rights of this node.
+// CreateAsNode creates a topic with the rights of this node. The caller reports a refusal.
 func (a *Creator) CreateAsNode(ctx context.Context, t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
-	return a.Create(auth.AsNode(ctx), []kmsg.CreateTopicsRequestTopic{t})[0]
+	return a.create(auth.AsNode(ctx), []kmsg.CreateTopicsRequestTopic{t})[0]
 }
 
 // othersJoin is how long after its start a broker expects others to join the cluster.
@@ -105,21 +113,20 @@ func (a *Creator) notCreated(t *kmsg.CreateTopicsResponseTopic) error {
 	if why == nil { // it is on its way
 		return kerr.CoordinatorNotAvailable
 	}
-	text := why.Description
-	if t.ErrorMessage != nil {
-		text = *t.ErrorMessage
-	}
 	answer := kerr.CoordinatorNotAvailable
 	tooFewBrokers := why == kerr.InvalidReplicationFactor && time.Since(a.view.Began) > othersJoin
 	if tooFewBrokers && t.Topic == records.TransactionTopic {
 		answer = why
 	}
-	if tooFewBrokers || why == kerr.InvalidConfig || why == kerr.PolicyViolation { // no retry helps
-		if last, _ := a.uncreatable.Swap(t.Topic, text); last != text { // once, and not for each client that asks
-			a.logger.Warn("no coordinator is available, because its internal topic cannot be created", "topic", t.Topic, "error", text)
-		}
+	return errcode.New(answer, "Topic %s, which the coordinator needs, cannot be created: %s", t.Topic, reasonOf(t))
+}
+
+// reasonOf returns why a topic with an error code was not created.
+func reasonOf(t *kmsg.CreateTopicsResponseTopic) string {
+	if t.ErrorMessage != nil {
+		return *t.ErrorMessage
 	}
-	return errcode.New(answer, "Topic %s, which the coordinator needs, cannot be created: %s", t.Topic, text)
+	return kerr.TypedErrorForCode(t.ErrorCode).Description
 }
 
 // NewTopic returns the request for a topic that is created automatically. Internal topics get the
@@ -132,31 +139,31 @@ func (a *Creator) NewTopic(name string) kmsg.CreateTopicsRequestTopic {
 	var settings [][2]string
 	switch name {
 	case records.GroupTopic:
-		t.NumPartitions, t.ReplicationFactor = int32(c.Int("offsets.topic.num.partitions")), a.internalFactor("offsets.topic.replication.factor")
+		t.NumPartitions, t.ReplicationFactor = int32(c.Int("offsets.topic.num.partitions")), a.internalFactor(name)
 		settings = [][2]string{{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"segment.bytes", c.String("offsets.topic.segment.bytes")}}
 	case records.TransactionTopic:
 		t.NumPartitions = int32(c.Int("transaction.state.log.num.partitions"))
-		t.ReplicationFactor = a.internalFactor("transaction.state.log.replication.factor")
+		t.ReplicationFactor = a.internalFactor(name)
 		settings = [][2]string{
 			{"cleanup.policy", "compact"}, {"compression.type", "uncompressed"}, {"unclean.leader.election.enable", "false"},
 			{"min.insync.replicas", a.internalMinISR("transaction.state.log.min.isr", t.ReplicationFactor)}, {"segment.bytes", c.String("transaction.state.log.segment.bytes")},
 		}
 	case records.ShareTopic:
 		t.NumPartitions = int32(c.Int("share.coordinator.state.topic.num.partitions"))
-		t.ReplicationFactor = a.internalFactor("share.coordinator.state.topic.replication.factor")
+		t.ReplicationFactor = a.internalFactor(name)
 		settings = [][2]string{
 			{"cleanup.policy", "delete"}, {"compression.type", "producer"}, {"retention.ms", "-1"},
 			{"min.insync.replicas", a.internalMinISR("share.coordinator.state.topic.min.isr", t.ReplicationFactor)}, {"segment.bytes", c.String("share.coordinator.state.topic.segment.bytes")},
 		}
 	case records.RemoteTopic:
 		t.NumPartitions = int32(c.Int("rlmm.config.remote.log.metadata.topic.num.partitions"))
-		t.ReplicationFactor = a.internalFactor("rlmm.config.remote.log.metadata.topic.replication.factor")
+		t.ReplicationFactor = a.internalFactor(name)
 		settings = [][2]string{
 			{"cleanup.policy", "delete"}, {"retention.ms", c.String("rlmm.config.remote.log.metadata.topic.retention.ms")},
 			{"min.insync.replicas", a.internalMinISR("rlmm.config.remote.log.metadata.topic.min.isr", t.ReplicationFactor)}, {"unclean.leader.election.enable", "false"},
 		}
 	case records.SchemasTopic:
-		t.NumPartitions, t.ReplicationFactor = 1, a.internalFactor("transaction.state.log.replication.factor")
+		t.NumPartitions, t.ReplicationFactor = 1, a.internalFactor(name)
 		settings = [][2]string{
 			{"cleanup.policy", "compact"}, {"unclean.leader.election.enable", "false"}, {"min.insync.replicas", a.internalMinISR("transaction.state.log.min.isr", t.ReplicationFactor)},
 			{"max.message.bytes", "8388608"}, // a restore produces the registry's largest records

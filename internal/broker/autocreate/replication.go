@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol/records"
 )
 
 // formationWait is how long after its start a broker expects one broker for each controller. The
@@ -38,10 +39,26 @@ func (a *Creator) awaitBrokers(ctx context.Context, req *kmsg.CreateTopicsReques
 	_ = a.view.Await(ctx, func(img *metadata.Image) bool { return !a.isForming(img) }) // or else the topics grow later
 }
 
-// internalFactor returns the replication factor of an internal topic, which key sets. While the
-// cluster is forming, the controller refuses the key's default, and clients try again.
-func (a *Creator) internalFactor(key string) int16 {
-	c, img := a.view.Config(), a.view.Image()
+// factorKey returns the setting that has the replication factor of a topic which is created
+// automatically.
+func factorKey(topic string) string {
+	switch topic {
+	case records.GroupTopic:
+		return "offsets.topic.replication.factor"
+	case records.TransactionTopic, records.SchemasTopic:
+		return "transaction.state.log.replication.factor"
+	case records.ShareTopic:
+		return "share.coordinator.state.topic.replication.factor"
+	case records.RemoteTopic:
+		return "rlmm.config.remote.log.metadata.topic.replication.factor"
+	}
+	return config.DefaultFactorKey
+}
+
+// internalFactor returns the replication factor of an internal topic. While the cluster is forming,
+// the controller refuses the default of its key, and clients try again.
+func (a *Creator) internalFactor(topic string) int16 {
+	c, img, key := a.view.Config(), a.view.Image(), factorKey(topic)
 	if !img.HasDefaultReplicas() || a.isForming(img) {
 		return int16(c.Int(key))
 	}

@@ -27,21 +27,33 @@ func seconds(age *float64) float64 {
 }
 
 func summary(s admin.ClusterStatus) string {
-	there := fmt.Sprintf("%s in service, %s.", humanize.Plural(s.Brokers, "broker"), humanize.Plural(s.Topics, "topic"))
+	serving := humanize.Plural(s.Brokers-s.Unresponsive, "broker") // without a quorum, no broker is fenced
+	there := fmt.Sprintf("%s in service, %s.", serving, humanize.Plural(s.Topics, "topic"))
 	switch {
 	case s.Topics == 0:
-		return humanize.Plural(s.Brokers, "broker") + " in service, and no topics yet."
+		return serving + " in service, and no topics yet."
 	case s.Offline > 0:
 		return fmt.Sprintf("%s %d of %s cannot be read or written: no leader.", there, s.Offline, humanize.Plural(s.Partitions, "partition"))
 	case s.UnderReplicated > 0:
 		return fmt.Sprintf("%s Each partition has a leader; in %d of %d, not all replicas are in sync.", there, s.UnderReplicated, s.Partitions)
 	}
-	return there + " Each partition has a leader and all its replicas in sync."
+	return there + " Each partition has a leader and all its replicas in sync" + exceptMoves(s.Reassigning)
+}
+
+// exceptMoves ends the sentence that all replicas are in sync.
+func exceptMoves(partitions int) string {
+	if partitions == 0 {
+		return "."
+	}
+	return fmt.Sprintf(", except for those that a reassignment is adding to %s.", humanize.Plural(partitions, "partition"))
 }
 
 func aboutTopics(topics []admin.Topic) Answer {
 	var offline, missing []string
-	for _, t := range topics {
+	moving := 0
+	own, users := only(topics, func(t admin.Topic) bool { return t.Internal }), only(topics, func(t admin.Topic) bool { return !t.Internal })
+	for _, t := range append(users, own...) {
+		moving += t.Reassigning
 		switch {
 		case t.Offline > 0:
 			offline = append(offline, t.Name)
@@ -57,11 +69,11 @@ func aboutTopics(topics []admin.Topic) Answer {
 	case len(missing) > 0:
 		return Answer{health.Warning, fmt.Sprintf("Every partition has a leader. Replicas of %s are not in sync.", list(missing))}
 	}
-	return Answer{Text: "Every partition has a leader, and all replicas are in sync."}
+	return Answer{Text: "Every partition has a leader, and all replicas are in sync" + exceptMoves(moving)}
 }
 
 func aboutTopic(t admin.TopicDetail) Answer {
-	var offline, refusing, missing int
+	var offline, refusing, missing, moving int
 	lacking := map[int32]bool{}
 	for _, p := range t.Partitions {
 		switch p.State() {
@@ -71,8 +83,10 @@ func aboutTopic(t admin.TopicDetail) Answer {
 			refusing++
 		case "under-replicated", "at-min-isr":
 			missing++
+		case "reassigning":
+			moving++
 		}
-		for _, b := range health.Lacking(p.Replicas, p.ISR) {
+		for _, b := range p.OutOfSync() {
 			lacking[b] = true
 		}
 	}
@@ -85,7 +99,7 @@ func aboutTopic(t admin.TopicDetail) Answer {
 	case missing > 0:
 		return Answer{health.Warning, fmt.Sprintf("The topic is available. %d of %s %s an in-sync replica.%s", missing, of, humanize.Word(missing, "lacks", "lack"), brokersThat(lacking))}
 	}
-	return Answer{Text: "Every replica is in sync."}
+	return Answer{Text: "Every replica is in sync" + exceptMoves(moving)}
 }
 
 // brokersThat names the brokers whose replicas are not in sync. It is empty, or a sentence behind a

@@ -19,7 +19,7 @@ func (p *Pages) Brokers(ctx context.Context) (Brokers, error) {
 		return Brokers{}, err
 	}
 	return remember(ctx, &p.memory, "brokers", func(ctx context.Context) (Brokers, error) {
-		rows, err := p.ask().Brokers(ctx)
+		rows, err := p.askPromptly().Brokers(ctx)
 		return Brokers{Answer: aboutBrokers(rows), Brokers: rows}, err
 	})
 }

@@ -117,7 +117,7 @@ func (p *Pages) Mirror(ctx context.Context, name, filter string, offset int) (Mi
 	}
 	return MirrorDetail{
 		Summary: m.Summary, Answer: aboutMirror(&m), Topics: m.Spec.Topics, Exclude: m.Spec.Exclude, Follows: mirrors.Followed(&m.Spec), Throttle: m.Spec.Rate,
-		Problems: m.Problems, PartitionProblems: partitionProblems(m.Partitions),
+		Problems: m.Problems, PartitionProblems: partitionProblems(only(m.Partitions, m.HasOwnProblem)),
 		Matches: len(rows), Offset: offset, Limit: mirroredPerPage, Partitions: rows[offset:min(offset+mirroredPerPage, len(rows))],
 	}, nil
 }

@@ -80,10 +80,10 @@ func (p *Pages) aboutLagging() string {
 
 func (s *Source) overview(ctx context.Context) (o Overview, err error) {
 	o.Served = s.served
-	if o.ClusterHealth, err = s.ask().Health(ctx); err != nil {
+	if o.ClusterHealth, err = s.askPromptly().Health(ctx); err != nil {
 		return o, err
 	}
-	if o.ClusterStatus, err = s.ask().Status(ctx); err != nil {
+	if o.ClusterStatus, err = s.askPromptly().Status(ctx); err != nil {
 		return o, err
 	}
 	s.memory.partitions.Store(int64(o.Partitions))

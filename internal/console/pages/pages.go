@@ -48,6 +48,7 @@ func (s *Source) For(rights Rights) *Pages {
 // A Source asks one cluster for all visitors. All methods may be called by many goroutines.
 type Source struct {
 	client  *kgo.Client
+	prompt  *kgo.Client   // see askPromptly
 	address func() string // see Open
 	registry
 	served   Served
@@ -101,12 +102,18 @@ func Open(address func() string, dial dialFunc, login sasl.Mechanism, schemaRegi
 	if err != nil {
 		return nil, fmt.Errorf("make a client for the console: %w", err)
 	}
+	prompt, err := kgo.NewClient(opts...)
+	if err != nil {
+		client.Close()
+		return nil, fmt.Errorf("make a client for the console: %w", err)
+	}
 	registry, err := openRegistry(schemaRegistry, client)
 	if err != nil {
 		client.Close()
+		prompt.Close()
 		return nil, fmt.Errorf("ottla.console.schema.registry.url: %w", err)
 	}
-	return &Source{client: client, address: address, registry: registry, served: by,
+	return &Source{client: client, prompt: prompt, address: address, registry: registry, served: by,
 		replayTurns: make(chan struct{}, runningReplays), tailTurns: make(chan struct{}, readingTails), encodeTurn: make(chan struct{}, 1)}, nil
 }
 
@@ -141,7 +148,10 @@ func dialer(address func() string, dial dialFunc) dialFunc {
 }
 
 // Close ends the connections to the cluster.
-func (s *Source) Close() { s.client.Close() }
+func (s *Source) Close() {
+	s.client.Close()
+	s.prompt.Close()
+}
 
 // metadataAge is how long the client keeps metadata, so that what a page needs is asked for once.
 // The client may leave out topics from a list that it has kept, so this is short.
@@ -151,6 +161,11 @@ const metadataAge = 100 * time.Millisecond
 const patience = 5 * time.Second
 
 func (s *Source) ask() *admin.Cluster { return admin.New(s.client, patience) }
+
+// askPromptly is ask for the pages that say which brokers respond. It has connections of its own. A
+// broker responds in order, and without a quorum it holds the requests for the controller and for
+// coordinators. Behind one of those, a live broker would look unresponsive.
+func (s *Source) askPromptly() *admin.Cluster { return admin.New(s.prompt, patience) }
 
 func (s *Source) admin() *kadm.Client { return kadm.NewClient(s.client) }
 

@@ -42,7 +42,7 @@ func (p *Pages) visibleTopics(ctx context.Context) ([]admin.Topic, error) {
 		if err != nil {
 			return nil, admin.Failed("list topics", err, "", "")
 		}
-		return p.ask().Topics(ctx, topics.Sorted())
+		return p.askPromptly().Topics(ctx, topics.Sorted())
 	})
 	return only(rows, func(t admin.Topic) bool { return p.seesTopic(t.Name) }), err
 }
@@ -136,14 +136,14 @@ func (s *Source) topic(ctx context.Context, name string) (TopicDetail, error) {
 			return page, &NotFoundError{"topic", name}
 		}
 		these := []kadm.TopicDetail{found}
-		described, err := s.ask().DescribeTopics(ctx, these)
+		described, err := s.askPromptly().DescribeTopics(ctx, these)
 		if err != nil {
 			return page, err
 		}
 		if len(described) == 0 {
 			return page, &NotFoundError{"topic", name}
 		}
-		rows, err := s.ask().Topics(ctx, these)
+		rows, err := s.askPromptly().Topics(ctx, these)
 		if err != nil {
 			return page, err
 		}

@@ -146,7 +146,7 @@ func (r *Reporter) facts() health.Facts {
 		f.HeldUp, f.Tables = r.heldUp(), r.tables()
 		f.Holds = r.holds(img)
 		f.Charts.Loading, f.Charts.Saving = r.Charts.Err()
-		f.FailedJobs = r.failedJobs(img)
+		f.FailedJobs, f.Refused = r.failedJobs(img), r.refusedTopics()
 		f.Settings = r.faulty.get(img, r.view.Config(), r.findFaultySettings)
 		if late := r.late.Load(); late != nil {
 			f.Late = *late
@@ -220,6 +220,15 @@ func (r *Reporter) integrity() (ranges []health.CorruptRange, lossy []health.Par
 	return ranges, lossy
 }
 
+// refusedTopics returns [health.Facts].Refused.
+func (r *Reporter) refusedTopics() (out []health.RefusedTopic) {
+	now := time.Now()
+	for _, t := range r.Topics.Refusals() {
+		out = append(out, health.RefusedTopic{Name: t.Topic, Reason: t.Reason, FactorKey: t.FactorKey, First: now.Sub(t.First), Last: now.Sub(t.Last)})
+	}
+	return out
+}
+
 // copyingMirror returns the mirror that keeps a partition read-only, or nil.
 func copyingMirror(img *metadata.Image, topic string, partition int32) *metadata.Mirror {
 	if p := img.PartitionByName(topic, partition); p != nil && p.Mirrored.IsReadOnly() {
@@ -236,7 +245,7 @@ func (r *Reporter) worseThan(img *metadata.Image) iter.Seq[health.Partition] {
 			if topic == nil || topic.Partition(s.ID()) == nil || s.InSync() >= len(topic.Partition(s.ID()).ISR) {
 				continue
 			}
-			if !yield(health.Partition{Topic: s.Topic(), ID: s.ID(), Led: true, Replicas: s.Replicas(), ISR: s.InSync(), MinISR: s.MinISR}) {
+			if !yield(health.Partition{Topic: s.Topic(), ID: s.ID(), Led: true, Replicas: s.Replicas(), ISR: s.InSync(), MinISR: s.MinISR, Lacking: s.OutOfSync()}) {
 				return
 			}
 		}
@@ -306,8 +315,12 @@ func findIllPartitions(img *metadata.Image, c *config.Config) (list []health.Par
 				settings = c.Topic(img.Config(metadata.TopicResource(t.Name)))
 			}
 			minISR := settings.IntOr(config.MinISRKey, img.DefaultMinISR(p.Factor()))
+			isr := p.ISR
+			if p.Leader == metadata.NoLeader { // its last member may have stayed in it
+				isr = nil
+			}
 			list = append(list, health.Partition{Topic: t.Name, ID: id, Led: p.Leader != metadata.NoLeader,
-				Replicas: len(p.Replicas), ISR: len(p.ISR), MinISR: minISR, Lacking: health.Lacking(p.Replicas, p.ISR)})
+				Replicas: len(p.Replicas), ISR: len(isr), MinISR: minISR, Lacking: metadata.OutOfSync(p.Replicas, isr, p.Adding)})
 		}
 	}
 	return list

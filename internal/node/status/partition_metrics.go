@@ -22,7 +22,7 @@ var (
 	partitionStart           = partitionDesc("start_offset", "Offset of the first record of a partition led here.")
 	partitionEnd             = partitionDesc("end_offset", "Offset after the last record of a partition led here that consumers can read.")
 	partitionPreferred       = partitionDesc("preferred_leader", "1 if this broker, which leads the partition, is the first of its replicas, else 0.")
-	partitionUnderReplicated = partitionDesc("under_replicated", "1 if the replicas of a partition led here are not all in sync, else 0.")
+	partitionUnderReplicated = partitionDesc("under_replicated", "1 if the replicas of a partition led here are not all in sync, else 0. One that a reassignment is adding does not count.")
 
 	groupOffset = prometheus.NewDesc("ottla_group_partition_offset",
 		"Offset that a group has committed. Reported by the group's coordinator.", []string{"group", "topic", "partition"}, nil)
@@ -110,7 +110,7 @@ func (s source) collectLed(metrics chan<- prometheus.Metric, status *replica.Rep
 	gauge(partitionStart, float64(status.LogStartOffset()))
 	gauge(partitionEnd, float64(status.HighWatermark()))
 	gauge(partitionPreferred, flag(topic.Partition(status.ID()).Replicas[0] == s.view.NodeID))
-	gauge(partitionUnderReplicated, flag(status.InSync() < status.Replicas()))
+	gauge(partitionUnderReplicated, flag(len(status.OutOfSync()) > 0))
 }
 
 func flag(set bool) float64 {

@@ -184,7 +184,7 @@ func TestRunbooks(t *testing.T) {
 func TestHealth(t *testing.T) {
 	bad := errors.New("bad")
 	partition := func(led bool, isr, minISR int) func(func(health.Partition) bool) {
-		p := health.Partition{Topic: "a", Led: led, Replicas: 3, ISR: isr, MinISR: minISR}
+		p := health.Partition{Topic: "a", Led: led, Replicas: 3, ISR: isr, MinISR: minISR, Lacking: []int32{2}}
 		return slices.Values([]health.Partition{p, p})
 	}
 	found := map[health.Kind]bool{health.SetAside: true, health.MirrorReversed: true, health.ProtectionsOff: true, health.OutsideFaultModel: true, health.MirrorNotReady: true, health.UnusableSchemas: true, health.AuditTrail: true, health.Charts: true} // nobody has to hurry
@@ -194,6 +194,7 @@ func TestHealth(t *testing.T) {
 		{Failure: bad}, {State: "starting"}, {Unheard: true}, {Fenced: []health.Broker{{ID: 2, Replicas: 1}}}, {Voters: 3, Missing: []int32{2}},
 		{Dirs: []health.Dir{{Failure: bad}}}, {Dirs: []health.Dir{{Total: 100, Free: 1}}}, {SchemaRegistry: bad},
 		{Dirs: []health.Dir{{Use: health.DiskUse{Congested: 1}}}},
+		{Refused: []health.RefusedTopic{{Name: "a", First: time.Minute}}},
 		{FailedJobs: []health.KeptJobs{{Group: "g", Count: 1}}},
 		{Certificates: []health.Certificate{{Listener: "SSL"}}}, {Certificates: []health.Certificate{{Listener: "SSL", Left: 10 * 24 * time.Hour}}},
 		{Certificates: []health.Certificate{{Listener: "SSL", Left: 1000 * time.Hour, Failure: bad}}},

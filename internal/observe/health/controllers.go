@@ -45,7 +45,7 @@ func (f *Facts) ofController() (out []Problem) {
 // disk was replaced follows the metadata log again, but the vote is still that of the old disk.
 func (f *Facts) missing(id int32) Problem {
 	there, majority := f.Voters-len(f.Missing), f.Voters/2+1
-	p := Problem{Kind: ControllerGone, Severity: Warning, subject: fmt.Sprint(id), What: fmt.Sprintf("Controller %d is a voter and does not respond", id),
+	p := Problem{Kind: ControllerGone, Severity: Warning, subject: fmt.Sprint(id), Culprit: nodeCulprit(id), What: fmt.Sprintf("Controller %d is a voter and does not respond", id),
 		Means: fmt.Sprintf("Of %d voters, %d respond, and a majority needs %d.", f.Voters, there, majority)}
 	if there <= majority {
 		p.Severity = Critical

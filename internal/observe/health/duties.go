@@ -30,6 +30,8 @@ const (
 )
 
 var dutyTexts = map[duty.Name]dutyText{
+	duty.Open: {WorkStalled, "Broker %d cannot open replicas",
+		"They serve no client and copy nothing. Remove the cause. Restart the broker if they still do not open.", topicsPage},
 	duty.Commit: {WorkStalled, "Broker %d does not commit records",
 		"Producers with acks=all wait, and consumers get no new records. Check the disks and the network of those brokers.", topicsPage},
 	duty.DiskWrite: {WorkStalled, "A write to a disk of node %d hangs", "All that needs the file waits. " + checkDisk, brokersPage},
@@ -79,9 +81,12 @@ func (f *Facts) stalledDuty(name duty.Name, stalled []duty.State) Problem {
 		return cmp.Or(a.Advanced.Compare(b.Advanced), cmp.Compare(a.Subject, b.Subject))
 	})
 	text := dutyTexts[name]
-	p := Problem{Kind: text.kind, Duty: name, Severity: Warning, OfNode: true, Since: stalled[0].Advanced, Path: text.page, What: fmt.Sprintf(text.what, f.Node)}
+	p := Problem{Kind: text.kind, Duty: name, subject: string(name), Severity: Warning, OfNode: true, Since: stalled[0].Advanced, Path: text.page, What: fmt.Sprintf(text.what, f.Node)}
 	if slices.ContainsFunc(stalled, func(s duty.State) bool { return s.Awaited }) {
 		p.Severity = Critical
+	}
+	if slices.Contains([]duty.Name{duty.Open, duty.DiskWrite, duty.DiskRead, duty.Flush, duty.Replication}, name) { // they need no other node's disk
+		p.Culprit = nodeCulprit(f.Node)
 	}
 	means := []string{subjects(stalled), cause(stalled), text.remedy}
 	if name == duty.Upload {

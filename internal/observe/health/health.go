@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/observe/rebalance"
 	"ottla/internal/protocol"
+	"ottla/internal/protocol/records"
 )
 
 // A Severity says how soon somebody should look.
@@ -75,6 +77,8 @@ const (
 	TableUndecoded   Kind = "table_undecoded"
 	WorkStalled      Kind = "work_stalled" // a duty that has no kind of its own
 
+	TopicNotCreated Kind = "topic_not_created" // clients wait for it
+
 	OutsideFaultModel Kind = "outside_fault_model" // advice about the settings of topics
 	MirrorNotReady    Kind = "mirror_not_ready"    // it copies, but a promotion would be refused
 
@@ -93,7 +97,7 @@ const (
 
 // Kinds are the kinds that a node tells of, the worst first. Problems of one severity are listed in
 // this order.
-var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
+var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, TopicNotCreated, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, Charts, SetAside, UnusableSchemas, HangingTxn,
 	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupWaits, GroupRebalancing, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
@@ -109,6 +113,9 @@ type Problem struct {
 	// Duty is the duty that is stalled, if that is the problem. Since is then when it last
 	// advanced.
 	Duty duty.Name `json:"-"`
+	// Culprit names the node, mirror or setting that the problem is about, if other problems may be
+	// about it too. See [JoinCauses].
+	Culprit string `json:"-"`
 	// Broker is the one that has reported the problem. Only a client sets it.
 	Broker int32 `json:"-"`
 	// OfNode: the problem is one of the node that tells of it. Every node tells of the others.
@@ -164,6 +171,8 @@ type Facts struct {
 	// brokers for that.
 	Uncovered []TopicDurability
 	Settings  FaultySettings
+	// Refused are the topics that clients of this node's broker have asked for in vain.
+	Refused []RefusedTopic
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
 	// Unreached is why no other broker is known to reach this node's broker; nil if one has.
@@ -236,18 +245,8 @@ type Partition struct {
 	Led           bool // it has a leader
 	Replicas, ISR int
 	MinISR        int // min.insync.replicas; it only matters where ISR is below Replicas
-	// Lacking are the brokers whose replicas are not in sync; nil if they are not known.
+	// Lacking are the brokers whose replicas make it under-replicated, by metadata.OutOfSync.
 	Lacking []int32
-}
-
-// Lacking returns the brokers among replicas that are not among those in sync.
-func Lacking(replicas, isr []int32) (out []int32) {
-	for _, b := range replicas {
-		if !slices.Contains(isr, b) {
-			out = append(out, b)
-		}
-	}
-	return out
 }
 
 const (
@@ -264,7 +263,7 @@ const NobodyLeads = "No active controller answers"
 // Problems lists what is wrong by what a node knows, the worst first. Where Since is zero, it is
 // left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofMirrors(), f.ofTables(), f.Holds.problems(f.Node), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofRefusedTopics(), f.ofMirrors(), f.ofTables(), f.Holds.problems(f.Node), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})
@@ -278,7 +277,7 @@ func (f *Facts) ofNode() (out []Problem) {
 		out = append(out, p)
 	}
 	if f.Failure != nil {
-		add(Problem{Kind: NodeFailed, Severity: Critical, Unready: true,
+		add(Problem{Kind: NodeFailed, Severity: Critical, Unready: true, Culprit: nodeCulprit(f.Node),
 			What: fmt.Sprintf("Node %d has failed", f.Node), Means: sentence(f.Failure.Error())})
 	}
 	if state := f.brokerState(); state != "" {
@@ -344,7 +343,7 @@ func (f *Facts) brokerState() string {
 func (d *Dir) problems(node int32) (out []Problem) {
 	where := fmt.Sprintf("Log directory %s of node %d", d.Path, node)
 	if d.Failure != nil {
-		return []Problem{{Kind: LogDirFailed, Severity: Critical, Unready: true, What: where + " has failed",
+		return []Problem{{Kind: LogDirFailed, Severity: Critical, Unready: true, Culprit: nodeCulprit(node), What: where + " has failed",
 			Means: sentence(d.Failure.Error()) + " Its partitions are out of service here until the disk is repaired and the node restarted."}}
 	}
 	if p, ok := d.space(where); ok {
@@ -397,7 +396,7 @@ func (f *Facts) ofCluster() (out []Problem) {
 		if b.Rack != "" {
 			who += " in rack " + b.Rack
 		}
-		p := Problem{Kind: BrokerFenced, Severity: Critical, Path: brokersPage, subject: fmt.Sprint(b.ID), What: who + " is out of service",
+		p := Problem{Kind: BrokerFenced, Severity: Critical, Path: brokersPage, subject: fmt.Sprint(b.ID), Culprit: nodeCulprit(b.ID), What: who + " is out of service",
 			Means: fmt.Sprintf("The controller gets no heartbeats from it, or it is still starting. It holds %s.", humanize.Plural(b.Replicas, "replica"))}
 		if d := f.Sickness.Demoted; d.Path != "" && d.ID == b.ID {
 			p.Means = fmt.Sprintf("It cannot follow the metadata: %s. It holds %s.", d.symptom(), humanize.Plural(b.Replicas, "replica"))
@@ -420,7 +419,7 @@ const (
 
 // Unanswered is the problem of a broker that did not answer when it was asked, now, how it is.
 func Unanswered(broker int32, err error, now time.Time) Problem {
-	return Problem{Kind: NoAnswer, Severity: Critical, Since: now, Path: brokersPage, What: fmt.Sprintf("Broker %d does not respond", broker),
+	return Problem{Kind: NoAnswer, Severity: Critical, Since: now, Path: brokersPage, Culprit: nodeCulprit(broker), What: fmt.Sprintf("Broker %d does not respond", broker),
 		Means: sentence(err.Error()) + " Partitions that it leads cannot be read or written until it is back or others lead them."}
 }
 
@@ -442,8 +441,17 @@ func Ready(problems []Problem) error {
 	return nil
 }
 
-// list joins names, of which only the first may be there, and counts the rest.
+// isInternal reports whether a text begins with the name of one of the cluster's own topics, of a
+// partition of one, or of the directory of such a partition.
+func isInternal(name string) bool {
+	name, _, _ = strings.Cut(filepath.Base(name), " ")
+	return records.HasReservedName(name) || strings.TrimRight(name, "-0123456789") == records.SchemasTopic
+}
+
+// list joins names, of which only the first may be there, and counts the rest. Users' topics come
+// before the cluster's own.
 func list(names []string, count int) string {
+	names = slices.Concat(slices.DeleteFunc(slices.Clone(names), isInternal), slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !isInternal(n) }))
 	names = names[:min(len(names), namesInAList)]
 	if more := count - len(names); more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)

@@ -2,6 +2,7 @@ package health
 
 import (
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -92,12 +93,12 @@ func TestProblems(t *testing.T) {
 			want: "critical hanging_transactions Partitions led by broker 1 are blocked by a hanging transaction", means: "a-3"},
 		{name: "partitions, each counted for its worst", facts: Facts{Node: 1, State: "running", Partitions: partitions(
 			sound, Partition{Topic: "b", ID: 1, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "b", ID: 2, Replicas: 3, ISR: 1},
-			Partition{Topic: "c", Led: true, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "d", Led: true, Replicas: 3, ISR: 2, MinISR: 2})},
+			Partition{Topic: "c", Led: true, Replicas: 3, ISR: 1, MinISR: 2}, Partition{Topic: "d", Led: true, Replicas: 3, ISR: 2, MinISR: 2, Lacking: []int32{3}})},
 			want: "critical offline_partitions 2 partitions are offline\n" +
 				"critical under_min_isr_partitions 1 partition is below min.insync.replicas\n" +
 				"critical under_replicated_partitions 1 partition is under-replicated", means: "b-1, b-2"},
 		{name: "without a controller, a leader knows more than the metadata", facts: Facts{Node: 1, State: "running", Unheard: true,
-			Partitions: partitions(sound, Partition{Topic: "b", Led: true, Replicas: 3, ISR: 2, MinISR: 2}),
+			Partitions: partitions(sound, Partition{Topic: "b", Led: true, Replicas: 3, ISR: 2, MinISR: 2, Lacking: []int32{3}}),
 			Led:        partitions(Partition{Topic: "a", Led: true, Replicas: 3, ISR: 1, MinISR: 2})},
 			want: "critical no_controller No active controller answers\n" +
 				"critical under_min_isr_partitions 1 partition led by broker 1 is below min.insync.replicas\n" +
@@ -140,6 +141,25 @@ func TestManyPartitions(t *testing.T) {
 	}
 	if p := offline("a", "b"); p.Path != "/topics" {
 		t.Errorf("%+v", p)
+	}
+}
+
+// TestUsersTopicsFirst: however many internal partitions come before them.
+func TestUsersTopicsFirst(t *testing.T) {
+	var f Facts
+	var partitions []Partition
+	for _, topic := range []string{"__consumer_offsets", "_schemas", "orders"} {
+		for id := range int32(4) {
+			partitions = append(partitions, Partition{Topic: topic, ID: id})
+			f.Stalled = append(f.Stalled, duty.State{Work: duty.Work{Duty: duty.Commit, Subject: fmt.Sprintf("%s-%d", topic, id)}})
+		}
+	}
+	f.Partitions = slices.Values(partitions)
+	problems := Problems(f)
+	for _, p := range problems {
+		if !strings.Contains(p.Means, " orders-0, orders-1, orders-2, orders-3, __consumer_offsets-0 and 7 more") || len(problems) != 2 {
+			t.Errorf("%+v", p)
+		}
 	}
 }
 

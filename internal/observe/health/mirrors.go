@@ -36,8 +36,11 @@ var mirrorTexts = []struct {
 func (f *Facts) ofMirrors() (out []Problem) {
 	for i := range f.Mirrors {
 		m := &f.Mirrors[i]
-		for _, p := range slices.Concat(linkProblems(m, f.Node), mirroredProblems(m, f.Node), f.promotionProblems(m.Spec.Name)) {
+		for _, p := range slices.Concat(linkProblems(m), mirroredProblems(m, f.Node), f.promotionProblems(m.Spec.Name)) {
 			p.OfNode, p.Path, p.subject = true, mirrorsPage+"/"+url.PathEscape(m.Spec.Name), m.Spec.Name+" "+p.subject
+			if p.Kind != MirrorNotReady { // each note has a cause of its own
+				p.Culprit = "mirror " + p.subject
+			}
 			if p.Kind == MirrorBlocked { // the mirror has applied the rule itself, since it refuses a promotion by it
 				p.Duty = duty.Mirror
 			}
@@ -48,7 +51,9 @@ func (f *Facts) ofMirrors() (out []Problem) {
 }
 
 // linkProblems returns one problem for all failures of a mirror that are not those of a partition.
-func linkProblems(m *protocol.MirrorStatus, broker int32) []Problem {
+// It stands for the blocked partitions too, and has the subject of their problem: which of the two
+// a broker notices first is chance.
+func linkProblems(m *protocol.MirrorStatus) []Problem {
 	if len(m.Problems) == 0 {
 		return nil
 	}
@@ -56,7 +61,15 @@ func linkProblems(m *protocol.MirrorStatus, broker int32) []Problem {
 	if strings.Contains(means, "SASL_AUTHENTICATION_FAILED") || strings.Contains(means, "tls:") || strings.Contains(means, "token") {
 		means += fmt.Sprintf(" If %s refuses its credentials, `%s` replaces them.", m.Spec.Source, quote.Command("ottla mirror update", "--source-config FILE", m.Spec.Name))
 	}
-	return []Problem{{Kind: MirrorBlocked, Severity: Warning, What: fmt.Sprintf("Mirror %s on broker %d cannot follow its source", m.Spec.Name, broker), Means: means}}
+	p := Problem{Kind: MirrorBlocked, Severity: Warning, subject: string(protocol.MirrorBlocked), What: fmt.Sprintf("Mirror %s cannot follow its source", m.Spec.Name), Means: means}
+	isBlocked := func(row protocol.MirrorPartition) bool { return row.Problem == protocol.MirrorBlocked }
+	if slices.ContainsFunc(m.Partitions, isBlocked) {
+		p.Means += fmt.Sprintf(" `%s` shows the blocked partitions.", quote.Command("ottla mirror describe", "", m.Spec.Name))
+	}
+	if slices.ContainsFunc(m.Partitions, func(row protocol.MirrorPartition) bool { return isBlocked(row) && row.Phase == protocol.PhaseStopping }) {
+		p.Severity = Critical // producers wait for it
+	}
+	return []Problem{p}
 }
 
 // promotionProblems returns a problem for each note about a mirror that blocks its promotion.
@@ -74,7 +87,7 @@ func mirroredProblems(m *protocol.MirrorStatus, broker int32) (out []Problem) {
 	for _, text := range mirrorTexts {
 		has := func(p protocol.MirrorPartition) bool { return p.Problem == text.problem }
 		first := slices.IndexFunc(m.Partitions, has)
-		if first < 0 {
+		if first < 0 || text.problem == protocol.MirrorBlocked && len(m.Problems) > 0 {
 			continue
 		}
 		var t tally

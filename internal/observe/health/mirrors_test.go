@@ -40,7 +40,7 @@ func TestMirrors(t *testing.T) {
 		"warning mirror_halted /mirrors/dr: The source has deleted records, so 1 partition of mirror dr on broker 2 has stopped copying. orders-2: Cause 2. Remedy.",
 		"warning mirror_late_writes /mirrors/move: 1 partition of mirror move on broker 2 was written at the source after the promotion. orders-3: Cause 3. Remedy. " +
 			"Then `ottla mirror delete move` clears this problem.",
-		"warning mirror_blocked /mirrors/dr: Mirror dr on broker 2 cannot follow its source. The source does not respond: refused. " +
+		"warning mirror_blocked /mirrors/dr: Mirror dr cannot follow its source. The source does not respond: refused. " +
 			"The mirror retries by itself. Until it succeeds a promotion is refused, and a failover loses what it has not copied.",
 		"warning mirror_lag /mirrors/dr: 1 partition of mirror dr on broker 2 lags by half of the source's retention. orders-1: Cause 1. Remedy.",
 	}

@@ -31,7 +31,7 @@ func sortOut(partitions iter.Seq[Partition]) (offline, underMinISR, under tally)
 			offline.add(p)
 		case p.ISR < min(p.MinISR, p.Replicas):
 			underMinISR.add(p)
-		case p.ISR < p.Replicas:
+		case len(p.Lacking) > 0:
 			under.add(p)
 		}
 	}
@@ -41,7 +41,8 @@ func sortOut(partitions iter.Seq[Partition]) (offline, underMinISR, under tally)
 // A tally counts partitions with the same problem.
 type tally struct {
 	count  int
-	names  []string // of the first
+	own    int      // of those, how many are of the cluster's own topics
+	names  []string // of the first of users' topics, and the first of the cluster's own
 	topic  string   // of the first
 	topics bool     // there is another topic
 
@@ -49,7 +50,13 @@ type tally struct {
 }
 
 func (t *tally) add(p Partition) {
-	if t.count++; t.count <= namesInAList {
+	t.count++
+	rank := t.count - t.own
+	if isInternal(p.Topic) {
+		t.own++
+		rank = t.own
+	}
+	if rank <= namesInAList {
 		t.names = append(t.names, fmt.Sprintf("%s-%d", p.Topic, p.ID))
 	}
 	if t.count == 1 {
@@ -105,6 +112,10 @@ func (t *tally) problems(kind Kind, whose string) []Problem {
 	if kind != Offline { // those lack a leader, whatever else
 		means += t.culprits()
 	}
-	return []Problem{{Kind: kind, Severity: Critical, Path: path,
+	culprit := ""
+	if len(t.lacking) == 1 {
+		culprit = nodeCulprit(slices.Collect(maps.Keys(t.lacking))[0])
+	}
+	return []Problem{{Kind: kind, Severity: Critical, Path: path, Culprit: culprit,
 		What: fmt.Sprintf("%s %s%s %s", humanize.Plural(t.count, "partition"), whose, humanize.Word(t.count, "is", "are"), text.how), Means: means}}
 }

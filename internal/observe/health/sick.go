@@ -41,24 +41,24 @@ func (b SickBroker) symptom() string {
 }
 
 func (s *Sickness) problems(node int32) (out []Problem) {
-	add := func(p Problem) {
-		p.Kind, p.Path, p.subject = BrokerSick, brokersPage, p.What
+	add := func(sick int32, subject string, p Problem) { // the symptom may change, so it is not in the subject
+		p.Kind, p.Path, p.subject, p.Culprit = BrokerSick, brokersPage, subject, nodeCulprit(sick)
 		out = append(out, p)
 	}
 	if b := s.Demoted; b.Cause != "" {
-		add(Problem{Severity: Warning, What: fmt.Sprintf("Broker %d is demoted: %s", b.ID, b.symptom()),
+		add(b.ID, fmt.Sprintf("broker %d demoted", b.ID), Problem{Severity: Warning, What: fmt.Sprintf("Broker %d is demoted: %s", b.ID, b.symptom()),
 			Means: "Other in-sync replicas lead in its place. Check its process, disks and network."})
 	}
 	if b := s.Evicted; b.Cause != "" {
-		add(Problem{Severity: Warning, OfNode: true, What: fmt.Sprintf("Broker %d is evicted by broker %d: %s", b.ID, node, b.symptom()),
+		add(b.ID, fmt.Sprintf("broker %d evicted", b.ID), Problem{Severity: Warning, OfNode: true, What: fmt.Sprintf("Broker %d is evicted by broker %d: %s", b.ID, node, b.symptom()),
 			Means: "It stays out of the ISRs that can do without it until it has been well for a while. Check its process, disks and network."})
 	}
 	for _, path := range s.StalledDirs {
-		add(Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The disk of %s on node %d is stalled", path, node),
+		add(node, path+" stalled", Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The disk of %s on node %d is stalled", path, node),
 			Means: "All its writes hang, or all its reads. Check the device, and what else uses it."})
 	}
 	if path := s.FullMetadataDir; path != "" {
-		add(Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The metadata disk %s of node %d is full", path, node),
+		add(node, path+" full", Problem{Severity: Critical, OfNode: true, Unready: s.Isolated, What: fmt.Sprintf("The metadata disk %s of node %d is full", path, node),
 			Means: "The node cannot follow the metadata. Remove what is not ottla's, or stop the node and run `ottla log free`."})
 	}
 	return out
