@@ -4,7 +4,7 @@
 
 const accessView = () => ({ title: 'Access', path: '/access', draw: access, cli: get('/access')?.open ? 'ottla user list' : 'ottla acl list' });
 
-function access({ answer: said, open, users, configs_denied: noQuotas }) {
+function access({ answer: said, open, users, other_quotas: others, configs_denied: noQuotas }) {
   const who = word('who').trim(), what = word('what').trim();
   const applies = ({ acls: [l] }) => {
     const name = l.resource.toLowerCase();
@@ -23,15 +23,20 @@ function access({ answer: said, open, users, configs_denied: noQuotas }) {
         h('p.doc', u.mechanisms.length ? u.principal === 'User:*' ? 'a user named * has a password' : 'has a password' : u.principal === 'User:*' ? '' : 'has no password in the cluster')]],
       !open && ['ACLs', u => [u.super && `may do everything, by super.users${u.rules.length ? '; these have no effect:' : ''}`, u.rules.length ? h('ul.rules', u.rules.map(r => h('li', r.text,
         may('ALTER') && changing('takeBack', 'Delete', { name: u.name, setting: JSON.stringify(r.acls), label: `Delete ACL: ${u.name} ${r.text}` })))) : !u.super && h('span.quiet', 'none')], { wide: true }],
-      !noQuotas && ['Quotas', u => u.quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q)))) : h('span.quiet', 'no limit'), { wide: true }],
+      !noQuotas && ['Quotas', u => u.quotas.length + u.default_quotas.length ? h('ul', u.quotas.map(q => h('li', limited(q))), u.default_quotas.map(q => h('li', limited(q), h('span.quiet', ', by default'))))
+        : h('span.quiet', others.length ? 'none as a user' : 'no limit'), { wide: true }],
     ].filter(Boolean), list, { key: u => u.principal, limit: maxRows, className: 'list.stack.access' }),
     !list.length && h('p.empty', users.length ? 'No user matches.' : 'There are no users yet.'),
+    others.length > 0 && section('Quotas of client ids and addresses', 'one of a user replaces that of a client id', table('otherQuotas', 'Quotas of client ids and addresses', [
+      ['For', q => q.ip ? q.ip === '*' ? 'each address' : `address ${q.ip}` : q.client_id === '*' ? 'each client id' : ['client id ', h('bdi', q.client_id)]],
+      ['Quota', q => limited({ key: q.key, value: q.value }), { wide: true }],
+    ], others, { key: q => JSON.stringify([q.client_id, q.ip, q.key]), limit: maxRows, className: 'list.stack' })),
     !open && h('p.note', '* matches all names. A deny ACL overrides any allow ACL. Each broker logs denied requests under kafka.authorizer.logger.'),
   ];
 }
 const userOf = u => u.principal.replace(/^User:/, '');
 function limited(q) {
   const n = { producer_byte_rate: () => `writes ${speed(q.value)}`, consumer_byte_rate: () => `reads ${speed(q.value)}`, request_percentage: () => `${q.value} % of a thread’s time`,
-    controller_mutation_rate: () => `${q.value} partition mutations a second` }[q.key];
-  return [n ? n() : `${q.key} ${q.value}`, q.client_id && ` as ${q.client_id}`];
+    controller_mutation_rate: () => `${q.value} partition mutations a second`, connection_creation_rate: () => `${q.value} new connections a second` }[q.key];
+  return [n ? n() : `${q.key} ${q.value}`, q.client_id && (q.client_id === '*' ? ' for each client id' : ` as ${q.client_id}`)];
 }

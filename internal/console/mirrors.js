@@ -51,7 +51,7 @@ function mirrorDetail(m) {
         paged && h('nav.pager', { 'aria-label': 'Pages of partitions' }, m.offset > 0 && page('Previous', Math.max(0, m.offset - m.limit)), m.offset + m.limit < m.matches && page('Next', m.offset + m.limit))),
       m.matches ? table('mirrored', 'Mirrored partitions', [
         ['Partition', p => [link(topicPath(p.topic), `${p.topic}-${p.partition}`), p.problem && h('p.doc.warning', { title: p.message }, icon('warning'), mirrorProblem(p))]],
-        ['Phase', p => p.phase], ['Behind', mirrorLag, { num: true }], ['Lag', p => orDash(p.lag), { num: true }],
+        ['Phase', p => m.state === 'paused' && p.phase === 'mirroring' ? 'paused' : p.phase], ['Behind', mirrorLag, { num: true }], ['Lag', p => orDash(p.lag), { num: true }],
         ['End offset', p => orDash(p.end_offset), { num: true, less: true }], ['At the source', p => orDash(p.source_end_offset), { num: true, less: true }],
         ['Leader', p => p.leader < 0 ? 'none' : `Broker ${p.leader}`, { num: true, less: true }],
       ], m.partitions, { key: p => `${p.topic}-${p.partition}`, className: 'list.stack.subjects' }) : h('p.empty', 'No topic has this in its name.')),

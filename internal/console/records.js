@@ -24,7 +24,7 @@ const consume = topic => job?.name === topic && job.command || 'ottla consume --
 function begin(name) {
   endReading();
   const w = wanted(), instant = text => w.when === 'date' && text ? Math.max(0, Date.parse(text)) : null;
-  const since = w.when > 0 ? Math.round(Date.now() - w.when * 1000) : instant(w.date) ?? 0, before = instant(w.until);
+  const since = w.when > 0 ? Math.round((now() - w.when) * 1000) : instant(w.date) ?? 0, before = instant(w.until);
   job = { ...w, address: location.pathname + location.search, name, since, before, live: w.when === 'live', began: now(), last: '', topicID: '', ends: null, command: '',
     ...nothingFound(), limit: pageSize, done: false, stopped: false, error: null, broken: null, notice: '' };
   if (isNaN(since) || isNaN(before)) job.error = `“${isNaN(since) ? w.date : w.until}” is not a date, such as 2026-01-02T15:04.`;

@@ -18,22 +18,24 @@ import (
 
 // Access is the page of who may do what.
 type Access struct {
-	Answer     Answer                 `json:"answer"`
-	Open       bool                   `json:"open" doc:"the nodes have no authorizer, so every client may do everything"`
-	Users      []Grantee              `json:"users" doc:"User:* first, then by name"`
-	Operations []admin.OperationWords `json:"operations" doc:"that can be allowed"`
+	Answer      Answer                 `json:"answer"`
+	Open        bool                   `json:"open" doc:"the nodes have no authorizer, so every client may do everything"`
+	Users       []Grantee              `json:"users" doc:"User:* first, then by name"`
+	Operations  []admin.OperationWords `json:"operations" doc:"that can be allowed"`
+	OtherQuotas []admin.Quota          `json:"other_quotas" doc:"of client ids and addresses, whatever the user"`
 
 	ConfigsDenied bool `json:"configs_denied,omitempty" doc:"quotas and super users are missing because the visitor lacks DESCRIBE_CONFIGS on the cluster"`
 }
 
 // A Grantee is a user, or everybody, with what the cluster knows of them.
 type Grantee struct {
-	Principal  string          `json:"principal" doc:"such as User:alice; User:* is all users"`
-	Name       string          `json:"name"`
-	Super      bool            `json:"super" doc:"may do everything, by super.users"`
-	Mechanisms []string        `json:"mechanisms" doc:"by which the user can authenticate with a password that the cluster has"`
-	Rules      []admin.ACLRule `json:"rules"`
-	Quotas     []admin.Quota   `json:"quotas"`
+	Principal     string          `json:"principal" doc:"such as User:alice; User:* is all users"`
+	Name          string          `json:"name"`
+	Super         bool            `json:"super" doc:"may do everything, by super.users"`
+	Mechanisms    []string        `json:"mechanisms" doc:"by which the user can authenticate with a password that the cluster has"`
+	Rules         []admin.ACLRule `json:"rules"`
+	Quotas        []admin.Quota   `json:"quotas"`
+	DefaultQuotas []admin.Quota   `json:"default_quotas" doc:"of all users or all client ids, as far as the user has none that replace them"`
 }
 
 // userType is how the principals of users begin.
@@ -59,6 +61,7 @@ func (p *Pages) Access(ctx context.Context) (Access, error) {
 		facts.quotas, facts.supers = nil, ""
 	}
 	page.Users = grantees(facts.users, acls, facts.quotas, facts.supers)
+	page.OtherQuotas = only(facts.quotas, func(q admin.Quota) bool { return q.User == "" })
 	return page, nil
 }
 
@@ -134,9 +137,28 @@ func grantees(users []admin.User, acls []admin.ACL, quotas []admin.Quota, supers
 	out := make([]Grantee, 0, len(all))
 	for _, principal := range slices.Sorted(maps.Keys(all)) {
 		all[principal].Rules = admin.ACLRules(own[principal])
+		all[principal].DefaultQuotas = defaultQuotas(all[principal], quotas)
 		out = append(out, *all[principal])
 	}
 	return out
+}
+
+// defaultQuotas returns the default quotas that limit a user. For each key, the user's own come
+// first, then those of all users, and then that of all client ids.
+func defaultQuotas(g *Grantee, quotas []admin.Quota) []admin.Quota {
+	if !strings.HasPrefix(g.Principal, userType) { // a group has no quota
+		return []admin.Quota{}
+	}
+	notReplacedBy := func(first []admin.Quota) func(admin.Quota) bool {
+		return func(q admin.Quota) bool {
+			return !slices.ContainsFunc(first, func(o admin.Quota) bool {
+				return o.Key == q.Key && (o.ClientID == "" || o.ClientID == "*" || o.ClientID == q.ClientID)
+			})
+		}
+	}
+	ofUsers := only(only(quotas, func(q admin.Quota) bool { return q.User == "*" }), notReplacedBy(g.Quotas))
+	ofClients := only(quotas, func(q admin.Quota) bool { return q.User == "" && q.ClientID == "*" })
+	return append(ofUsers, only(ofClients, notReplacedBy(slices.Concat(g.Quotas, ofUsers)))...)
 }
 
 func aboutAccess(open, uncovered bool, users, acls int) Answer {

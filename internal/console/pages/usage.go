@@ -1,8 +1,10 @@
 package pages
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/admin"
@@ -61,15 +63,22 @@ func aboutUsage(u admin.Usage) Answer {
 		a.Text = "None of your clients has sent a request lately."
 	}
 	if len(u.Users) > 0 {
-		top, who := u.Users[0], "The heaviest user"
+		top, who := u.Users[0], "The heaviest user, by bytes and requests together,"
 		if u.OnlyUser != "" {
 			who = "Your user"
 		}
 		a.Text = fmt.Sprintf("%s is %s: it writes %s/s and reads %s/s, in %.1f requests a second.",
 			who, top.User, humanize.Bytes(top.Produced), humanize.Bytes(top.Fetched), top.Requests)
+		if most := slices.MaxFunc(u.Users, func(x, y admin.ClientRates) int { return cmp.Compare(x.Produced, y.Produced) }); most.Produced > top.Produced {
+			a.Text += fmt.Sprintf(" User %s writes the most, %s/s.", most.User, humanize.Bytes(most.Produced))
+		}
 	}
-	if throttled := only(u.Users, func(r admin.ClientRates) bool { return r.Throttled > 0 }); len(throttled) > 0 {
-		a.Text += fmt.Sprintf(" %s throttled.", humanize.PluralOf(len(throttled), "user is", "users are"))
+	var throttled []string
+	for _, r := range only(u.Users, func(r admin.ClientRates) bool { return r.Throttled > 0 }) {
+		throttled = append(throttled, r.User)
+	}
+	if len(throttled) > 0 {
+		a.Text += fmt.Sprintf(" Throttled: %s.", list(throttled))
 	}
 	if n := len(u.Missing); n > 0 {
 		a.Severity = health.Warning

@@ -34,7 +34,7 @@ func TestBrowserMirrors(t *testing.T) {
 	do(t, ctx, waitFor("No mirror has a problem."), waitForIn("main table", "103"))
 	inspect(t, ctx, "mirrors")
 	do(t, ctx, chromedp.EmulateViewport(1280, 900), chromedp.Click(chromedp.CSS(`main a[href="/mirrors/east"]`)), waitFor("1 to 100 of 103 partitions"),
-		tabTo("Pause"), enter, waitFor("Its lag grows meanwhile."), tabTo("Pause it"), enter, waitFor("The mirror is paused"),
+		tabTo("Pause"), enter, waitFor("Its lag grows meanwhile."), tabTo("Pause it"), enter, waitFor("The mirror is paused"), waitForIn("main table", "paused"),
 		tabTo("Resume"), enter, waitFor("where it has paused"), tabTo("Resume it"), enter, waitFor("The mirror keeps up with its source."),
 		tabTo("Next"), enter, waitFor("101 to 103 of 103 partitions"), chromedp.SendKeys(chromedp.CSS("input[name=mirrored]"), "r"), waitFor("2 partitions"))
 

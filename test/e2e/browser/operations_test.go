@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,10 +30,33 @@ func TestBrowserTransactions(t *testing.T) {
 	do(t, ctx, chromedp.Click(chromedp.CSS(`header nav a[href="/transactions"]`)), waitFor("1 transaction is open."), waitForIn("main table", "committed"))
 	inspect(t, ctx, "transactions")
 	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Abort shop/<1>"), enter, waitFor("Its producer is fenced"), tabTo("To abort it, type shop/<1>"), chromedp.KeyEvent("shop/<1>"), enter,
-		waitFor("No transaction is open."))
+		waitFor("No transaction is open."), waitForIn("main table", "aborted"))
 	if err := stuck.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the aborted transaction was committed")
 	}
+}
+
+// TestBrowserWrongClock: an age goes by the node's clock.
+func TestBrowserWrongClock(t *testing.T) {
+	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
+	writer := connect(t, b.Addr(), kgo.TransactionalID("shop"), kgo.TransactionTimeout(10*time.Minute), kgo.AllowAutoTopicCreation())
+	check(t, writer.BeginTransaction())
+	check(t, writer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	ctx := browse(t, b.ConsoleURL())
+	expect(ctx, t, `(right => { Date.now = () => right() + 3 * 86400e3; return 'set'; })(Date.now)`, "set")
+	do(t, ctx, chromedp.Click(chromedp.CSS(`header nav a[href="/transactions"]`)), waitForIn("main table", "shop"))
+	expect(ctx, t, `String(/day/.test(document.querySelector('main table').textContent))`, "false")
+}
+
+// TestBrowserDefaultQuotas: Access shows the default quota in a user's row, and those of client
+// ids.
+func TestBrowserDefaultQuotas(t *testing.T) {
+	b := start(t, map[string]string{"ottla.console.listener": "127.0.0.1:0"})
+	cluster := admin.New(connect(t, b.Addr()), time.Minute)
+	for whose, key := range map[admin.Quota]string{{User: "*"}: "producer_byte_rate", {User: "shop"}: "consumer_byte_rate", {ClientID: "etl"}: "consumer_byte_rate"} {
+		check(t, cluster.AlterQuotas(t.Context(), whose, []kadm.AlterClientQuotaOp{{Key: key, Value: 1 << 20}}, false))
+	}
+	do(t, browse(t, b.ConsoleURL()+"/access"), waitForIn(`tr[data-key="User:shop"]`, "by default"), waitFor("client id etl"))
 }
 
 // TestBrowserReassign moves a partition. Another move waits for a broker that has stopped, and is
@@ -58,7 +82,7 @@ func TestBrowserReassign(t *testing.T) {
 
 	check(t, brokers[2].Close())
 	reassign("0", "3, 2", "Broker 3 is out of service")
-	do(t, ctx, tabTo("Move them"), enter, waitFor("Reassignments in progress"), waitFor("Not in sync: broker 3"))
+	do(t, ctx, tabTo("Move them"), enter, waitFor("Reassignments in progress"), waitFor("except for those that a reassignment is adding"))
 	inspect(t, ctx, "reassigning")
 	do(t, ctx, chromedp.EmulateViewport(1280, 900), tabTo("Cancel the reassignment of partition 0"), enter, waitFor("the replicas stay on brokers 1, 2."), tabTo("Cancel it"), enter,
 		waitFor("Cancelled the reassignment of orders:0."), waitFor("Every replica is in sync."))
