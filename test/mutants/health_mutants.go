@@ -104,6 +104,24 @@ var healthMutants = []mutant{
 		script: "stalled-opening.txt",
 	},
 	{
+		name: "a follower that cannot be opened owes nothing", file: "internal/replica/duties.go",
+		old:    "if err := p.OpenFailure(); err != nil {",
+		new:    "if err := p.OpenFailure(); err != nil && p.isNamedLeader() {",
+		script: "stalled-opening-follower.txt",
+	},
+	{
+		name: "a replica that is being added is under-replication", file: "internal/metadata/topic.go",
+		old:    " && !slices.Contains(adding, id)",
+		new:    "",
+		script: "moves-without-alarm.txt",
+	},
+	{
+		name: "a topic that cannot be created is only refused", file: "internal/broker/autocreate/autocreate.go",
+		old:    "a.noteRefusal(topics, &results[i])",
+		new:    "_ = i",
+		script: "topic-not-created.txt",
+	},
+	{
 		name: "health takes each look for progress", file: "internal/base/duty/watch.go",
 		old:    "if !known || work.Progress != s.Progress",
 		new:    "if true || work.Progress != s.Progress",

@@ -121,6 +121,8 @@ func (c *client) findDueWork() (due []dueWork) {
 				owes(duty.Compaction, subject, r.dueCompaction())
 				owes(duty.Upload, subject, r.dueUpload())
 				owes(duty.Mirror, subject, r.dueMirroring(img))
+			} else {
+				owes(duty.Open, p, when(!r.hasDirectory, "has no directory"))
 			}
 		}
 		for t := range img.Tables() {
@@ -175,9 +177,10 @@ type replicaFiles struct {
 	leads, inSync bool
 	held          int64 // see cluster.heldFrom
 
-	segments []segmentFile // the active one last
-	stable   []segmentFile // those that are sealed and below the last stable offset; none outside the ISR
-	known    integrity.State
+	hasDirectory bool
+	segments     []segmentFile // the active one last
+	stable       []segmentFile // those that are sealed and below the last stable offset; none outside the ISR
+	known        integrity.State
 	// The log start offset, the last stable offset, and the last offset in the object store, as the
 	// leader lists them.
 	start, lastStable, lastTiered int64
@@ -196,6 +199,9 @@ func (r *replicaFiles) read(m *machine) bool {
 	var disk, synced *vfs.Mem
 	m.update(func() { disk, synced = m.disk.Crash(1, nil), m.disk.Crash(0, nil) })
 	for _, dir := range m.logDirs() {
+		if _, err := disk.Stat(path.Join(dir, r.partition.String())); err == nil {
+			r.hasDirectory = true
+		}
 		for _, f := range filesIn(disk, path.Join(dir, r.partition.String())) {
 			r.known.Load(path.Base(f.path))
 			if base, err := strconv.ParseInt(strings.TrimSuffix(path.Base(f.path), segment.LogSuffix), 10, 64); err == nil {

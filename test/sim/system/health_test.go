@@ -7,12 +7,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/duty"
 	"ottla/internal/base/sleep"
@@ -26,6 +29,8 @@ import (
 //     it. See backlog_test.go.
 //   - No duty is called stalled without a fault, or for longer than patience after one. A slow disk
 //     or link is no fault here, and neither is a throttle.
+//   - Until the first fault or slowdown, no partition is called offline or under-replicated,
+//     whatever is moved, and no topic is said to be missing.
 //
 // Only requests and files say what stands still, never the reports of the duties.
 
@@ -53,6 +58,10 @@ type healthWatch struct {
 	// backlog has since when each piece of work has stood still, without a word from health.
 	backlog map[dueWork]time.Time
 	queues  []*failingQueue // whose workers run
+	// processes are those of the first look. disturbed says that one has ended or not responded
+	// since, or that there has been a fault or slowdown.
+	processes map[int32]*process
+	disturbed bool
 }
 
 // A finding is a problem, and the node that reports it.
@@ -153,8 +162,13 @@ func (r *run) lookAtHealth() {
 	r.mu.Lock()
 	isCalm := r.obstacles == 0 && time.Since(r.lastObstacle) > patience+r.longestTaskInterval() // for the next attempt
 	r.mu.Unlock()
+	isUndisturbed := r.isUndisturbed()
 	for _, f := range found {
 		switch {
+		case isUndisturbed && slices.Contains(needFault, f.Kind):
+			r.fail("false-alarm", "there has been no fault, but %v", f)
+		case internalFirst.MatchString(f.Means):
+			r.fail("diagnosis", "an internal topic is named before a user's: %v", f)
 		case !f.isStall():
 		case f.Unready:
 			r.fail("stall-unready", "a stalled duty fails /readyz: %v", f)
@@ -162,6 +176,50 @@ func (r *run) lookAtHealth() {
 			r.fail("stall-unreported", "clients wait for this duty, so it is critical: %v", f)
 		case isCalm && r.isWithinModel():
 			r.fail("stall-without-fault", "there has been no fault for at least %v, but %v", min(patience, time.Since(r.began)), f)
+		}
+	}
+}
+
+// needFault are the kinds of problems that no command may cause. A setting that keeps a topic from
+// being created counts as a fault.
+var needFault = []health.Kind{health.Offline, health.UnderReplicated, health.TopicNotCreated}
+
+// internalFirst matches a list of partitions in which one of a plan's topics follows an internal
+// one.
+var internalFirst = regexp.MustCompile(`\b__\w+-\d+, [a-z]\w*-\d+`)
+
+// isUndisturbed reports whether the run has had neither a fault nor a slowdown so far.
+func (r *run) isUndisturbed() bool {
+	r.mu.Lock()
+	disturbed := r.faults > 0 || !r.lastFault.IsZero() || !r.lastObstacle.IsZero()
+	r.mu.Unlock()
+	processes := map[int32]*process{}
+	for _, m := range r.machines {
+		processes[m.id], disturbed = m.currentProcess(), disturbed || !m.responds()
+	}
+	w := &r.health
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.processes == nil {
+		w.processes = processes
+	}
+	w.disturbed = w.disturbed || disturbed || !maps.Equal(w.processes, processes)
+	return !w.disturbed
+}
+
+// awaitMissingTopic asks for a topic that the cluster's settings keep from being created, "for"
+// some time, as a producer does. Health has to name the topic and the "setting" within clientLimit.
+func awaitMissingTopic(r *run, s step) {
+	defer r.beginFault()()
+	c, name := r.newClient(), "missing"
+	defer c.close()
+	isNamed := func(f finding) bool {
+		return f.Severity == health.Critical && strings.Contains(f.Means, name) && strings.Contains(f.Means, s.text("setting"))
+	}
+	for began := time.Now(); time.Since(began) < s.duration("for") && r.sleep(time.Second); {
+		_, _ = callAny[*kmsg.MetadataResponse](c, &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+		if time.Since(began) > clientLimit && !slices.ContainsFunc(r.clusterHealth(), isNamed) {
+			r.fail("stall-unreported", "%v: after %v health has %v", s, time.Since(began), r.clusterHealth())
 		}
 	}
 }

@@ -80,6 +80,7 @@ var menu = []operation{
 	{"await-release", clientOp, 0, "topic", nil, awaitRelease},
 	{"expect-health", clientOp, 0, "kind names for", nil, expectHealth},
 	{"expect-stall", clientOp, 0, "duty kind names for", nil, expectStall},
+	{"await-missing-topic", clientOp, 0, "setting for", nil, awaitMissingTopic},
 	{"idle", clientOp, 0, "for", nil, idle},
 	{"sicken", clientOp, 1, "node is", drawSicken, sicken},
 	{"trouble-cache", clientOp, 1, "node is", drawTroubleCache, troubleCache},

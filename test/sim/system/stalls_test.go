@@ -39,7 +39,7 @@ func expectWrites(r *run, s step) {
 // until the step has lasted "for" some time, and then to clear.
 func expectStall(r *run, s step) {
 	name, limit := duty.Name(s.text("duty")), backgroundLimit
-	if name == "" || slices.Contains(clientDuties, name) {
+	if name == "" || name == duty.Open || slices.Contains(clientDuties, name) {
 		limit = clientLimit
 	}
 	find := func() (finding, bool) {
@@ -88,7 +88,7 @@ func (r *run) checkStallShown(f finding) {
 			if err != nil {
 				return err
 			}
-			if !slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return p.What == f.What }) || h.Healthy && f.Severity == health.Critical {
+			if !slices.ContainsFunc(h.Problems, func(p health.Problem) bool { return strings.Contains(p.What+p.Means, f.What) }) || h.Healthy && f.Severity == health.Critical {
 				r.fail("stall-unreported", "%v, but `ottla cluster health` has %+v", f, h)
 			}
 			plan, err := admin.PlanRestart(r.ctx, c)
