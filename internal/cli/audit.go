@@ -77,6 +77,14 @@ func (f auditFlags) parse(now time.Time) (_ audit.Filter, err error) {
 	if f.filter.Type = audit.Type(f.kind); f.kind != "" {
 		err = oneOf("--type", f.kind, auditTypes())
 	}
+	if err == nil {
+		f.filter.Since, f.filter.Until, err = parseSinceUntil(f.since, f.until, now)
+	}
+	return f.filter, err
+}
+
+// parseSinceUntil returns the times of the flags --since and --until. One that is empty is zero.
+func parseSinceUntil(since, until string, now time.Time) (from, to time.Time, err error) {
 	moment := func(text string) time.Time {
 		if text == "" {
 			return time.Time{}
@@ -85,11 +93,11 @@ func (f auditFlags) parse(now time.Time) (_ audit.Filter, err error) {
 		err = cmp.Or(err, invalid)
 		return time.UnixMilli(ms)
 	}
-	f.filter.Since, f.filter.Until = moment(f.since), moment(f.until)
-	if err == nil && f.until != "" && f.filter.Until.Before(f.filter.Since) {
-		err = usagef("audit: --until %s is before --since %s", f.until, f.since)
+	from, to = moment(since), moment(until)
+	if err == nil && until != "" && to.Before(from) {
+		err = usagef("--until %s is before --since %s", until, since)
 	}
-	return f.filter, err
+	return from, to, err
 }
 
 func auditListing(wide bool) listing[audit.Entry] {

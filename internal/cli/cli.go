@@ -160,7 +160,7 @@ func (a *app) root() *cobra.Command {
 		a.topics(), a.produce(), a.consume(), a.schemaRegistry(), a.groups(), a.txns(),
 		a.users(), a.acls(), a.quotas(), a.policies(), a.auditTrail(), offline(a.secure()), a.configs(),
 		a.export(), a.apply(), a.mirrors(), a.tables(),
-		a.cluster(), a.quorum(), a.brokers(), a.partitions(), a.balance(),
+		a.events(), a.cluster(), a.quorum(), a.brokers(), a.partitions(), a.balance(),
 		offline(a.logs()), a.tier(),
 		a.backup(), a.restore(), a.profiles(),
 		a.bench(), offline(a.beside()), offline(a.generate()), a.debug(), offline(a.version()))

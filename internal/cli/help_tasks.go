@@ -17,7 +17,7 @@ var tasks = []struct {
 	{"Configure it:", []string{"config", "export", "apply", "generate"}},
 	{"Operate it:", []string{"cluster", "broker", "quorum", "partition", "balance", "beside"}},
 	{"Copy and recover data:", []string{"mirror", "backup", "restore", "tier", "log"}},
-	{"Measure and diagnose:", []string{"bench", "debug"}},
+	{"Measure and diagnose:", []string{"events", "bench", "debug"}},
 	{"Set up this command:", []string{"profile", "completion", "version", "help"}},
 }
 

@@ -403,7 +403,7 @@ func TestReplaysAtOnce(t *testing.T) {
 var withoutPlan = map[string]string{
 	"it changes nothing in a cluster": `acl check, acl list, audit, backup, balance history, balance plan, balance status, bench compare, bench cost, broker describe,
 		broker list, broker ready, cluster check, cluster features, cluster health, cluster status, cluster usage, config check, config get, config show,
-		debug bundle, export, generate alerts, generate dashboards, generate helm, generate systemd, group describe, group list, group passed, log dump, log quarantine list, log verify,
+		debug bundle, events, export, generate alerts, generate dashboards, generate helm, generate systemd, group describe, group list, group passed, log dump, log quarantine list, log verify,
 		mirror describe, mirror list, mirror verify, partition list, policy list, profile list, quorum status, quota list, schema check, schema diff, schema get, schema list,
 		table describe, table list, tier check, tier list, topic describe, topic list, txn describe, txn list, user list, version, POST /api/v1/topics/{name}/read`,
 	"it runs processes, or writes files, on this machine": `beside, cluster start, cluster stop, demo, profile create, profile use, secure init, serve`,

@@ -31,10 +31,12 @@ func eventsPage(a *asked) http.Handler {
 
 func parseEventsQuery(q url.Values) (f timeline.Filter, limit int, err error) {
 	f, limit = timeline.Filter{Topic: q.Get("topic"), Group: q.Get("group")}, defaultEvents
-	if text := q.Get("node"); text != "" {
+	if text := q.Get("node"); text == "*" {
+		f.Node = new(timeline.AnyNode)
+	} else if text != "" {
 		id, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
-			return f, 0, errors.New("node must be the id of a node")
+			return f, 0, errors.New("node must be the id of a node, or *")
 		}
 		f.Node = new(int32(id))
 	}

@@ -24,7 +24,7 @@ func files() map[string]http.Handler {
 	for _, e := range entries {
 		out["/"+e.Name()] = file(e.Name())
 	}
-	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/policies", "/settings", "/access", "/audit"} {
+	for _, address := range []string{"/{$}", "/topics", "/topics/{topic}", "/topics/{topic}/records", "/groups", "/groups/{group}", "/schemas", "/schemas/subject", "/transactions", "/tables", "/tables/{table}", "/mirrors", "/mirrors/{mirror}", "/brokers", "/usage", "/policies", "/settings", "/access", "/audit", "/events"} {
 		out[address] = file("index.html")
 	}
 	return out

@@ -37,6 +37,14 @@ func (t *turn) brokerHeartbeat(req *kmsg.BrokerHeartbeatRequest) answer {
 	protocol.SetDemotion(resp, t.demotion)
 	b := t.image().Broker(req.BrokerID)
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
+	switch {
+	case req.WantShutdown:
+		t.because(shutsDown, b.ID)
+	case req.WantFence:
+		t.because(wantsFence, b.ID)
+	default:
+		t.because(inService, b.ID)
+	}
 	if b.Fenced {
 		t.heartbeatFenced(req, resp)
 		return reply(resp)
@@ -104,6 +112,7 @@ func (t *turn) directoriesOffline(req *kmsg.BrokerHeartbeatRequest) {
 	if len(online) == len(b.LogDirs) || len(online) == 0 || t.version < protocol.DirectoriesSince {
 		return
 	}
+	t.because(dirFailed, b.ID)
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: online})
 	t.elections(departure{remove: b.ID, unclean: nobody}, func(p *metadata.Partition) bool {
 		dir, ok := p.Directory(b.ID)

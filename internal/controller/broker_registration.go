@@ -58,6 +58,11 @@ func (t *turn) brokerRegistration(req *kmsg.BrokerRegistrationRequest) answer {
 	} else {
 		t.sessions.begin(req.BrokerID, t.now)
 	}
+	if again || old == nil || req.PreviousBrokerEpoch == old.Epoch {
+		t.because(restarted, req.BrokerID)
+	} else {
+		t.because(crashed, req.BrokerID)
+	}
 	t.emit(r)
 	if again {
 		// Its partitions may be without a leader, if it was wrongly taken for stopping, or one of

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/audit"
+	"ottla/internal/audit/timeline"
 	"ottla/internal/auth"
 	"ottla/internal/capacity"
 	"ottla/internal/config"
@@ -75,6 +76,8 @@ type Options struct {
 	Trackers capacity.Trackers
 	// Audit gets the changes that requests make. It may be nil.
 	Audit audit.Recorder
+	// Timeline gets the events of brokers, partitions and the controller. It may be nil.
+	Timeline timeline.Recorder
 	// OnFailure is called once if the controller cannot go on: the metadata log cannot be read, or
 	// holds what no controller writes. By then all requests are answered with NOT_CONTROLLER.
 	// OnFailure must not call Close, which waits for it. It may be nil.

@@ -45,7 +45,7 @@ func (c *demotionCounts) of(cause string) *atomic.Int64 {
 // [protocol.DemotionCauses].
 func (c *Controller) Demotions(cause string) int64 { return c.demotions.of(cause).Load() }
 
-// reportDemotion logs and counts that the demotion is no longer was.
+// reportDemotion records and counts that the demotion is no longer was.
 func (l *loop) reportDemotion(was protocol.Demotion) {
 	switch now := l.world.demotion; {
 	case now == was:
@@ -53,8 +53,7 @@ func (l *loop) reportDemotion(was protocol.Demotion) {
 		l.logger.Info("the demotion of a broker has ended", "broker", was.BrokerID)
 	default:
 		l.c.demotions.of(now.Cause).Add(1)
-		l.logger.Warn("a broker is sick: others take over its leaderships (check its process, disks and network)",
-			"broker", now.BrokerID, "cause", now.Cause, "path", now.Path)
+		l.timeline.Record(demotionEvent(now))
 	}
 }
 
@@ -82,8 +81,10 @@ func (t *turn) reviewSymptoms(sender int32) {
 		return
 	}
 	if t.hasLongBeenBlocked(sender) {
+		d := diskDemotion(sender, t.sessions.of[sender].symptoms.Dirs[0])
+		t.because(demotionCauses[d.Cause], sender)
 		t.fence(sender)
-		t.demotion = diskDemotion(sender, t.sessions.of[sender].symptoms.Dirs[0])
+		t.demotion = d
 	}
 	t.replaceIfStranded(sender)
 	sick := t.sickBrokers()
@@ -188,6 +189,7 @@ func (t *turn) demote(d protocol.Demotion) bool {
 	if !metadata.RunsOttla(t.image().Broker(id).Features) {
 		return false // Apache Kafka's brokers keep Apache Kafka's timing
 	}
+	t.because(demotionCauses[d.Cause], id)
 	switch {
 	case d.Cause == protocol.CauseSilent:
 		return !t.keepsSession(id) && t.isSilentToFollowers(id) && t.sideline(id)

@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
@@ -55,6 +57,7 @@ func Handles(key int16) bool { return handlers[kmsg.Key(key)] != nil }
 // handle evaluates a request that Handles knows.
 func (t *turn) handle(req kmsg.Request) answer {
 	recovered := t.recoversLeaders()
+	t.because(cmp.Or(requestCauses[kmsg.Key(req.Key())], otherCause), nobody)
 	a := handlers[kmsg.Key(req.Key())](t, req)
 	// A node without leader recovery has registered, or a feature was lowered. No report will end
 	// the wait of a partition any more.

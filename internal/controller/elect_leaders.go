@@ -122,6 +122,7 @@ func (t *turn) balance() {
 			}
 		}
 	}
+	t.because(preferredLeaders, nobody)
 	for _, c := range found {
 		// A partition whose leader cannot be changed stays as it is.
 		_ = t.electLeader(c.Topic, c.Partition, preferredElection)

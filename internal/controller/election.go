@@ -378,16 +378,16 @@ func (t *turn) fenceDeparting(d departure) {
 	t.emit(&records.BrokerRegistrationChangeRecord{BrokerID: id, BrokerEpoch: t.image().Broker(id).Epoch, Fenced: fenced})
 }
 
-// fenceEnded fences a broker whose process has ended. It returns false, and does nothing, if the
+// fenceEnded fences a broker whose process has ended. It does nothing if the
 // metadata or a connection says that another process has taken its place, or that it lives, or if
 // it may not have found this controller yet. Whoever noticed the end says so again.
-func (t *turn) fenceEnded(x incarnation) bool {
+func (t *turn) fenceEnded(x incarnation) {
 	b := t.image().Broker(x.broker)
 	if b == nil || b.Epoch != x.epoch || b.Fenced || t.connected(x.broker) || t.sessions.isNew(x.broker, t.now) {
-		return false
+		return
 	}
+	t.because(processEnded, x.broker)
 	t.fence(x.broker)
-	return true
 }
 
 // Values of the fields of a BrokerRegistrationChangeRecord; 0 changes nothing.

@@ -35,11 +35,7 @@ func (e *elected) count(d *metadata.Delta, recoveries recoveries, logger *slog.L
 			case recoveries.electedIntact(topicpartition.ByID{TopicID: topic.ID(), Partition: p.ID}, p.Old.LeaderEpoch):
 				e.clean.Add(1)
 				logger.Info("leader recovery: elected the best log", "topic", topic.Name(), "partition", p.ID, "leader", leader)
-			case len(p.Old.Replicas) == 1 && slices.Contains(p.Old.LastKnownELR, leader):
-				e.clean.Add(1) // the only replica is back; its broker reports what it has lost
-			case p.New.LeaderRecoveryState == metadata.Recovering && !slices.Contains(p.Old.ISR, leader) && !slices.Contains(p.Old.ELR, leader):
-				// The old lists alone do not tell: one delta can add a replica to the ISR and elect
-				// it, as at the end of a reassignment.
+			case isUncleanElection(p.Old, p.New):
 				e.unclean.Add(1)
 				logger.Warn("unclean election: the new leader may lack acknowledged records",
 					"topic", topic.Name(), "partition", p.ID, "leader", leader)
@@ -50,4 +46,15 @@ func (e *elected) count(d *metadata.Delta, recoveries recoveries, logger *slog.L
 			}
 		}
 	}
+}
+
+// isUncleanElection reports whether a new leader may lack acknowledged records, unless leader
+// recovery has found its log intact.
+func isUncleanElection(was, is *metadata.Partition) bool {
+	if len(was.Replicas) == 1 && slices.Contains(was.LastKnownELR, is.Leader) {
+		return false // the only replica is back; its broker reports what it has lost
+	}
+	// The old lists alone do not tell: one delta can add a replica to the ISR and elect it, as at
+	// the end of a reassignment.
+	return is.LeaderRecoveryState == metadata.Recovering && !slices.Contains(was.ISR, is.Leader) && !slices.Contains(was.ELR, is.Leader)
 }

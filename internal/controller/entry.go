@@ -19,6 +19,7 @@ type entry struct {
 	values   [][]byte // the same, framed
 	bytes    int      // of values
 	waiters  []waiter
+	turns    []*turn // that have emitted the records
 
 	// The fields below are set when the entry is proposed.
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/audit"
+	"ottla/internal/audit/timeline"
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/metadata/replay"
@@ -32,6 +33,7 @@ type loop struct {
 	logger    *slog.Logger
 	onFailure func(error)
 	audit     audit.Recorder
+	timeline  timeline.Recorder
 	world     world
 	committed *replay.Replay
 	source    Events
@@ -44,6 +46,8 @@ type loop struct {
 	pending []*entry        // proposed, and not committed yet
 	parked  []*operation    // see awaitsEpoch
 	refused refusedBroker   // the last that was logged
+
+	lastActive int32 // the controller of the last epoch that it has read of, or nobody
 
 	looked, next time.Time // when it last looked at the clock, and when it meant to do so again
 
@@ -70,7 +74,7 @@ type event struct {
 
 func newLoop(o Options, c *Controller) *loop {
 	l := &loop{
-		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure, audit: o.Audit,
+		c: c, quorum: o.Quorum, logger: o.Logger, onFailure: o.OnFailure, audit: o.Audit, timeline: o.Timeline, lastActive: nobody,
 		committed: replay.New(o.Config, o.Logger), source: o.Events, events: make(chan event),
 		world: world{
 			nodeID: o.NodeID, clusterID: o.ClusterID, config: o.Config, newID: uuid.Random, recoveries: recoveries{},
@@ -219,7 +223,12 @@ func (l *loop) apply(e event) error {
 		}
 	case quorum.LeaderChange:
 		l.deactivate()
+		former := l.lastActive
+		if e.ID >= 0 {
+			l.lastActive = e.ID
+		}
 		if e.ID == l.world.nodeID {
+			l.timeline.Record(activationEvent(e.ID, former, e.Epoch))
 			return l.activate(e.Epoch)
 		}
 	}
@@ -239,6 +248,7 @@ func (l *loop) commit(b quorum.Batch) error {
 	l.noteCommitWait()
 	l.pending = l.pending[1:]
 	l.answer(e.waiters, e.base)
+	l.recordEvents(e)
 	switch {
 	case len(l.pending) == 0:
 		l.image = l.committed.Image()
@@ -296,7 +306,6 @@ func (l *loop) activate(epoch int32) error {
 	l.world.spread = l.image.PartitionCount()
 	l.idle.last, l.balancing.last, l.tokens.last = now, now, now
 	l.c.epoch.Store(int64(epoch))
-	l.logger.Info("active controller", "epoch", epoch, "offset", l.image.Offset)
 	if l.committed.InTransaction() {
 		reason := "a new controller became active"
 		l.decide(func(t *turn) { t.emit(&records.AbortTransactionRecord{Reason: &reason}) })
@@ -387,9 +396,7 @@ func (l *loop) evaluate(op *operation, e *entry) {
 	t := newTurn(&l.world, l.image, time.Now())
 	t.asker, t.askerGroups = op.asker, op.askerGroups
 	if op.req == nil {
-		if t.fenceEnded(op.ended) {
-			l.logger.Info("the process of a broker has ended: fenced", "broker", op.ended.broker)
-		}
+		t.fenceEnded(op.ended)
 		l.add(t, e)
 		return
 	}
@@ -429,6 +436,9 @@ func (l *loop) handle(t *turn, op *operation) (a answer, changes []audit.Entry, 
 func (l *loop) add(t *turn, e *entry) {
 	l.image = t.image()
 	e.add(t.emitted, t.values)
+	if len(t.emitted) > 0 {
+		e.turns = append(e.turns, t)
+	}
 }
 
 // decide runs a turn without a request, and proposes its records.
@@ -484,8 +494,10 @@ func (l *loop) tick() {
 		if !ok {
 			break
 		}
-		l.logger.Warn("a broker missed its heartbeats: fenced", "broker", id)
-		l.decide(func(t *turn) { t.fence(id) })
+		l.decide(func(t *turn) {
+			t.because(sessionExpired, id)
+			t.fence(id)
+		})
 		if !l.leading {
 			return
 		}

@@ -22,6 +22,7 @@ const maxStrandedRecovery = time.Minute
 // Followers that have crashed are not in the ELR. Only leader recovery elects them, and only while
 // the leader is absent. So after a session's time the leader is fenced until that recovery is over.
 func (t *turn) replaceIfStranded(leader int32) {
+	t.because(stranded, leader)
 	needsRecovery := false
 	for _, c := range t.strandedPartitions(leader) {
 		if slices.ContainsFunc(c.elr, c.mayLead) {

@@ -64,6 +64,7 @@ type turn struct {
 	values  [][]byte // the same, framed
 	largest int      // size of the largest of values
 	refused refusedBroker
+	marks   []mark // see because
 
 	policyCheck *policyCheck // see policies; nil until needed, and after a change of broker settings
 }

@@ -17,6 +17,7 @@ func (t *turn) unregisterBroker(req *kmsg.UnregisterBrokerRequest) answer {
 		resp.ErrorCode, resp.ErrorMessage = codeOf(refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID))
 		return reply(resp)
 	}
+	t.because(unregistered, b.ID)
 	t.elections(departure{remove: b.ID, unclean: nobody}, inISR(b.ID))
 	t.uncordon(b.ID)
 	t.emit(&records.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})

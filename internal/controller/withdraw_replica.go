@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 // withdrawReplica takes a broker's replica out of the ISR and the ELR at its own request, because
@@ -28,5 +29,7 @@ func (t *turn) withdrawReplica(topic *metadata.Topic, id, broker int32) {
 		// A new leader epoch keeps the replica out until it has fetched again. It truncates first.
 		r.Leader = c.was.Leader
 	}
+	t.because(corruptReplica, broker)
 	t.emit(r)
+	t.because(requestCauses[protocol.ReportLogEndsKey], nobody)
 }

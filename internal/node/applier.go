@@ -62,6 +62,9 @@ func (n *Node) applyEvent(log *replay.Replay, event quorum.Event) error {
 
 // applyDelta puts one delta into effect. An error says why this node must not go on.
 func (n *Node) applyDelta(delta *metadata.Delta, img *metadata.Image) error {
+	if !delta.Empty() {
+		defer n.status.LookSoon()
+	}
 	n.applyConfigs(delta, img)
 	n.peers.Apply(delta)
 	if delta.UsageChanged() {

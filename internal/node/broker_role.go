@@ -41,6 +41,7 @@ func newBrokerRole(n *Node) *brokerRole {
 	b := &brokerRole{node: n}
 	b.Symptoms = symptoms.NewMonitor(symptoms.Options{
 		View: n.view, Dirs: n.dirs, Server: n.listeners.Server, MetadataIsFull: n.metadata.space.isFull, Heartbeat: func() { b.lifecycle.Kick() }, Logger: n.logger,
+		StallsChanged: func() { n.status.LookSoon() },
 	})
 	b.Reach = reach.NewChecker(reach.Options{View: n.view, Call: n.peers.CallBroker, Heartbeat: func() { b.lifecycle.Kick() }, Logger: n.logger})
 	b.lifecycle = lifecycle.New(lifecycle.Options{

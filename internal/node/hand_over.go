@@ -47,6 +47,7 @@ func (n *Node) handOver() {
 		done()
 		n.redirectClients(ctx)
 	}
+	n.events.Release() // while they can still be sent
 	if voter := n.voter(); voter != nil {
 		waits, done := context.WithTimeout(ctx, resignWait)
 		voter.Resign(waits)

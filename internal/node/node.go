@@ -102,6 +102,7 @@ type Node struct {
 	contact     *client.Contact
 	status      *status.Reporter
 	broker      *brokerRole   // stays nil on a node that is no broker
+	isRecorded  bool          // its start has an event
 	took        time.Duration // from the start to ready
 }
 
@@ -119,7 +120,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if errors.Is(context.Cause(ctx), errSlowStart) {
 		err = fmt.Errorf("%w: %w", errSlowStart, err)
 	}
-	return nil, errors.Join(err, n.Close())
+	return nil, errors.Join(err, n.stop(err))
 }
 
 var errSlowStart = errors.New("the start takes longer than server.max.startup.time.ms allows")
@@ -192,8 +193,11 @@ func (n *Node) Err() error { return n.tasks.failure() }
 // Close stops the node: the controller moves its leaderships away, clients are disconnected, what
 // was appended is made durable and the log directories are marked as cleanly shut. It returns when
 // no goroutine is left, but for those that wait for a disk that does not respond: that is an error.
-func (n *Node) Close() error {
-	return n.tasks.stop(n.handOver, func() { _ = n.listeners.Server.Close() }) // Listeners.Close reports the sockets
+func (n *Node) Close() error { return n.stop(n.Err()) }
+
+// stop closes the node, because of a failure or, if that is nil, on request.
+func (n *Node) stop(failure error) error {
+	return n.tasks.stop(func() { n.recordStop(failure); n.handOver() }, func() { _ = n.listeners.Server.Close() }) // Listeners.Close reports the sockets
 }
 
 // dirFailed reacts to a log directory whose disk failed: its partitions are out of service, and the

@@ -24,6 +24,7 @@ func (b *brokerRole) replicaOptions() replica.Options {
 			return topicconfig.Replica(v.Config(), topic, img)
 		},
 		AlterPartition: b.isr.Propose, Recovered: b.isr.EndRecovery, Placed: b.placed.Placed, Cordoned: n.dirs.IsCordoned,
+		Evicted:      b.node.recordEviction,
 		Evicts:       func() bool { return v.Config().Bool("ottla.follower.eviction.enable") },
 		MoveRate:     func() int64 { return v.Config().Long("replica.alter.log.dirs.io.max.bytes.per.second") },
 		LeaderRate:   func() int64 { return v.Config().Long("leader.replication.throttled.rate") },

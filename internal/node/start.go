@@ -106,7 +106,7 @@ func (n *Node) reportStatus(context.Context) error {
 	n.contact = client.NewContact(n.controllers.Urgent(client.ForHeartbeats), n.view.Static.Duration("broker.heartbeat.interval.ms"), n.logger)
 	o := status.Options{
 		View: n.view, Dirs: n.dirs, Quorum: n.metadata.Quorum, Contact: n.contact, Certificates: n.certs,
-		Authenticator: n.authenticator, Authorizer: n.authorizer, Controller: n.controller, Audit: n.trail, Failure: n.Err,
+		Authenticator: n.authenticator, Authorizer: n.authorizer, Controller: n.controller, Audit: n.trail, Events: n.events, Failure: n.Err,
 	}
 	if n.view.Static.IsBroker() {
 		n.broker = newBrokerRole(n)

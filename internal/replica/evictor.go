@@ -113,8 +113,9 @@ func (e *evictor) publish(verdict outlier.Eviction) {
 		s.logger.Info("an evicted follower may join the ISRs again", "broker", was.Broker)
 	}
 	if now != nil {
-		s.logger.Warn("a follower holds up acknowledgements: evicting it from the ISRs that can do without it (check its process, disks and network)",
-			"broker", now.Broker, "cause", string(now.Cause), "calm", now.Calm.String())
+		if s.o.Evicted != nil {
+			s.o.Evicted(*now)
+		}
 		s.metrics.evictions.WithLabelValues(strconv.Itoa(int(now.Broker)), string(now.Cause)).Inc()
 	}
 	s.recheck()

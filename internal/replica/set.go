@@ -17,6 +17,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/replica/outlier"
 	"ottla/internal/replica/repair"
 	"ottla/internal/replica/state"
 	"ottla/internal/schema"
@@ -85,6 +86,8 @@ type Options struct {
 	ReadsAtFollowers bool
 	// Evicts is ottla.follower.eviction.enable; nil: false.
 	Evicts func() bool
+	// Evicted is told of each follower that is evicted. It must not block. nil: nobody is told.
+	Evicted func(outlier.Eviction)
 	// Recovered is told when a replica begins to lead a partition that is recovering: its log is in
 	// order then. It is called with no lock held and must not block. nil: nobody is told.
 	Recovered func(topicID uuid.UUID, partition int32, now *metadata.Partition)

@@ -127,7 +127,7 @@ func (s *session) addEvictions(suffix string) {
 }
 
 // evictionLine matches what ottla logs when it evicts a follower from ISRs or demotes a broker.
-var evictionLine = regexp.MustCompile(`evicting it from the ISRs|a broker is sick`)
+var evictionLine = regexp.MustCompile(`node_evicted|node_demoted|evicting it from the ISRs|a broker is sick`)
 
 // scaled returns the seconds of a step of the day. A quick run has one.
 func (s *session) scaled(seconds int) int {

@@ -16,7 +16,7 @@ var mayImport = map[string]string{
 	"admin":             "observe/history observe/grouplag observe/rebalance audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
 	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
 	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
-	"admin/debugbundle": "admin admin/mirrors config",
+	"admin/debugbundle": "audit/timeline admin admin/mirrors config",
 	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign metadata policy protocol protocol/records schema schema/registry/state admin/tables",
 	"admin/loadtest":    "admin protocol/records",
 	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
@@ -86,7 +86,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "replica/outlier broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +

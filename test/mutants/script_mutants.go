@@ -572,6 +572,12 @@ var scriptMutants = []mutant{
 		script: "topic-use-outlasts-disks.txt",
 	},
 	{
+		name: "events are sent to no other controller", file: "internal/node/events.go",
+		old:    "trailPeers{n, metadata.KeepsEvents,",
+		new:    "trailPeers{n, func([]metadata.FeatureRange) bool { return metadata.KeepsEvents(nil) },",
+		script: "events-of-felt-faults.txt",
+	},
+	{
 		name: "the controller ignores the groups in an Envelope", file: "internal/controller/client/envelope.go",
 		old:    "Groups:    groups,",
 		new:    "Groups:    groups[:0],",

@@ -14,10 +14,14 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
+	"ottla/internal/audit/timeline"
 )
 
 // maxGroups is how many groups are described. Each is asked for all its offsets.
 const maxGroups = 1000
+
+// maxEvents is how many of the newest events are listed.
+const maxEvents = 10_000
 
 // clusterSources are what any broker can tell about the whole cluster.
 func clusterSources(client *kgo.Client) []source {
@@ -28,6 +32,18 @@ func clusterSources(client *kgo.Client) []source {
 		answer("cluster/quorum.json", client, (*admin.Cluster).Quorum),
 		answer("cluster/balance.json", client, (*admin.Cluster).Balance),
 		list("cluster/brokers.jsonl", client, (*admin.Cluster).Brokers),
+		list("cluster/events.jsonl", client, func(c *admin.Cluster, ctx context.Context) ([]timeline.Event, error) {
+			page, err := c.Events(ctx, timeline.Filter{}, maxEvents)
+			if errors.Is(err, admin.ErrNoEvents) {
+				return nil, nil
+			}
+			for i := range page.Events {
+				if change := page.Events[i].Change; change != nil {
+					change.Changes = nil // the bundle has only some settings
+				}
+			}
+			return page.Events, err
+		}),
 		list("cluster/mirrors.jsonl", client, func(_ *admin.Cluster, ctx context.Context) ([]mirrors.Mirror, error) {
 			all, err := mirrors.New(client, partPatience).List(ctx) // no response has a mirror's client properties
 			if errors.Is(err, mirrors.ErrUnsupported) {

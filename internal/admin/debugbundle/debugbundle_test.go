@@ -96,6 +96,7 @@ func TestNoSecrets(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"version.txt": "ottla 1", "README.txt": "node-1/heap.pprof", "cluster/health.json": `"healthy"`, "cluster/quorum.json": `"leader`,
+		"cluster/events.jsonl":     `"kind":"node_started"`,
 		"cluster/partitions.jsonl": `"topic":"hello"`, "cluster/groups.jsonl": `"readers"`, "cluster/log-dirs.jsonl": `"hello"`,
 		"cluster/settings.jsonl": `"some.other.plugin","value":null`, "cluster/brokers.jsonl": `"id":1`, "cluster/status.json": `"cluster_id"`,
 		"node-1/settings.jsonl": `"ssl.keystore.password","value":null,"source":"file"`, "node-1/log-levels.jsonl": `"storage"`,

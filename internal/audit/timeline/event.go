@@ -179,13 +179,28 @@ func (e Event) Sanitized() Event {
 	return e
 }
 
+// Count adds one partition of a topic, and the nodes that its change is about.
+func (e *Event) Count(topic string, nodes []int32) {
+	if last := len(e.Topics) - 1; last >= 0 && e.Topics[last].Name == topic {
+		e.Topics[last].Partitions++
+	} else {
+		e.Topics = append(e.Topics, Topic{topic, 1})
+	}
+	for _, id := range nodes {
+		if !slices.Contains(e.Nodes, id) {
+			e.Nodes = append(e.Nodes, id)
+		}
+	}
+}
+
 // Merged returns one event for e and a later one of the same kind, cause and subject. It has the
-// words of the later one, and the topics of both. It is not sanitized.
+// words of the later one, and the nodes and topics of both. It is not sanitized.
 func (e Event) Merged(later Event) Event {
 	later.Began = cmp.Or(e.Began, e.Time)
 	if len(later.Topics) == 0 || later.Group != "" { // else the partitions are counted
 		later.Further += e.Further + 1
 	}
+	later.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Nodes, later.Nodes))))
 	later.Topics = sumByName(slices.Concat(e.Topics, later.Topics))
 	return later
 }
@@ -234,7 +249,10 @@ func (e *Event) Facts() string {
 	add(e.Member.ClientID != "", "client %s", e.Member.ClientID)
 	add(e.Member.Host != "", "host %s", e.Member.Host)
 	add(e.Reason != "", "“%s”", e.Reason)
-	add(e.DurationMs >= 1000, "took %s", humanize.Duration(time.Duration(e.DurationMs)*time.Millisecond))
+	if d := time.Duration(e.DurationMs) * time.Millisecond; d >= time.Second {
+		add(e.Kind == Rebalance, "took %s", humanize.Duration(d))
+		add(e.Kind != Rebalance, "began %s earlier", humanize.Duration(d))
+	}
 	add(e.Further > 0, "%d more since %s", e.Further, e.Began.Local().Format(time.TimeOnly))
 	return strings.Join(facts, "; ")
 }

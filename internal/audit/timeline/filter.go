@@ -11,6 +11,7 @@ import (
 
 // A Filter selects events. An empty field selects all. Its JSON is sent to controllers.
 type Filter struct {
+	// Node is the id of one that the events are about, or AnyNode.
 	Node *int32 `json:"node,omitempty"`
 	// Topic and Group are names, or prefixes that end with an asterisk.
 	Topic string `json:"topic,omitempty"`
@@ -20,6 +21,9 @@ type Filter struct {
 	Since time.Time `json:"since,omitzero"`
 	Until time.Time `json:"until,omitzero"`
 }
+
+// AnyNode selects the events that are about a node.
+const AnyNode int32 = -1
 
 // Check returns an error if the filter has a kind that does not exist, or an empty span of time.
 func (f *Filter) Check() error {
@@ -51,7 +55,8 @@ func (f *Filter) Wants(kind Kind) bool { return len(f.Kinds) == 0 || slices.Cont
 // Matches reports whether the filter selects an event. It must be called with what the reader may
 // see of the event, or it would tell which other topics that is about.
 func (f *Filter) Matches(e *Event) bool {
-	return f.Covers(e.Time) && f.Wants(e.Kind) && (f.Node == nil || slices.Contains(e.Nodes, *f.Node)) &&
+	return f.Covers(e.Time) && f.Wants(e.Kind) &&
+		(f.Node == nil || slices.Contains(e.Nodes, *f.Node) || *f.Node == AnyNode && len(e.Nodes) > 0) &&
 		(f.Group == "" || e.Group != "" && audit.MatchesName(f.Group, e.Group)) &&
 		(f.Topic == "" || slices.ContainsFunc(e.Topics, func(t Topic) bool { return audit.MatchesName(f.Topic, t.Name) }))
 }

@@ -263,19 +263,39 @@ func (v *Events) sorted() []*item {
 	return kept
 }
 
-// LastOfProblems returns the newest event of each problem, by the field Problem. With onlyOwn, the
-// events of other nodes do not count.
-func (v *Events) LastOfProblems(onlyOwn bool) map[string]timeline.Event {
-	items := v.matching(func(it *item) bool {
-		return it.value.(*packedEvent).problem != "" && (!onlyOwn || it.node == v.o.NodeID)
-	})
-	slices.SortFunc(items, byAge)
-	last := map[string]timeline.Event{}
-	for _, it := range slices.Backward(items) {
-		p := it.value.(*packedEvent)
-		if _, known := last[p.problem]; !known {
-			last[p.problem] = p.unpack()
+// Retention returns how long events are kept.
+func (v *Events) Retention() time.Duration { return v.o.Retention }
+
+// A LastOfProblem is the newest event of a problem. The zero value says that there is none.
+type LastOfProblem struct {
+	Time       time.Time
+	RecordedBy int32
+	IsOpen     bool // the event is a beginning
+	packed     *packedEvent
+}
+
+// Event decodes the event. There must be one.
+func (l LastOfProblem) Event() timeline.Event { return l.packed.unpack() }
+
+// LastOfProblems returns the newest event of each problem, by the field Problem.
+func (v *Events) LastOfProblems() map[string]LastOfProblem {
+	v.expire()
+	last := map[string]LastOfProblem{}
+	for _, it := range v.matching(func(it *item) bool { return it.value.(*packedEvent).problem != "" }) {
+		if p := it.value.(*packedEvent); !it.time.Before(last[p.problem].Time) {
+			last[p.problem] = LastOfProblem{it.time, it.node, p.kind == timeline.ProblemBegan, p}
 		}
 	}
 	return last
+}
+
+// LastOwn returns which of some kinds this node has recorded last, or "".
+func (v *Events) LastOwn(kinds ...timeline.Kind) timeline.Kind {
+	items := v.matching(func(it *item) bool {
+		return it.node == v.o.NodeID && slices.Contains(kinds, it.value.(*packedEvent).kind)
+	})
+	if len(items) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(items, byAge).value.(*packedEvent).kind
 }

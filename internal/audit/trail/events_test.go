@@ -132,7 +132,7 @@ func TestStormsEvictOnlyTheirOwn(t *testing.T) {
 				v.Record(timeline.Event{Kind: timeline.Rebalance, Group: fmt.Sprint(round, "-", i), Reason: filler})
 			}
 			for i := range 20 {
-				v.Record(timeline.Event{Kind: timeline.ISRShrank, Nodes: []int32{int32(i)}, Details: filler})
+				v.Record(timeline.Event{Kind: timeline.ISRShrank, Summary: fmt.Sprint(i), Details: filler})
 			}
 			must(t, sleep.For(t.Context(), time.Minute))
 			must(t, v.Flush())

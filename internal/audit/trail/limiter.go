@@ -1,7 +1,6 @@
 package trail
 
 import (
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -51,8 +50,8 @@ func later(a, b time.Time) time.Time {
 
 // A sourceKey is the same for the events that may be merged.
 type sourceKey struct {
-	kind                timeline.Kind
-	cause, group, nodes string
+	kind                  timeline.Kind
+	cause, group, summary string
 }
 
 type source struct {
@@ -77,7 +76,10 @@ func (l *limiter) admit(e timeline.Event, now time.Time) bool {
 	if e.Problem != "" { // health is checked at intervals, and names few groups
 		return true
 	}
-	key := sourceKey{e.Kind, e.Cause, e.Group, fmt.Sprint(e.Nodes)}
+	key := sourceKey{e.Kind, e.Cause, e.Group, e.Summary}
+	if e.Group != "" { // its summary may name a member
+		key.summary = ""
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.sources[key]

@@ -41,7 +41,9 @@ type Options struct {
 	MetadataIsFull func() bool
 	// Heartbeat has one sent soon. It must not block.
 	Heartbeat func()
-	Logger    *slog.Logger
+	// StallsChanged is called when a disk stalls or recovers. It must not block.
+	StallsChanged func()
+	Logger        *slog.Logger
 }
 
 // A Monitor knows the symptoms of a broker, and the controller's verdict. Many goroutines use it.
@@ -163,7 +165,9 @@ func (m *Monitor) checkDisks(disks []*disk, replicas *replica.Set) {
 			m.o.Server.DisconnectSlowReaders("a log directory is full")
 		}
 	}
-	m.stalled.Store(&stalled)
+	if was := m.stalled.Swap(&stalled); !slices.Equal(*was, stalled) {
+		m.o.StallsChanged()
+	}
 	if m.shortenedFetch.Swap(false) || m.o.Dirs.Segments.HasWaitingWriters() {
 		m.o.Server.DisconnectSlowReaders("too many segments are open (ulimit -n)")
 	}

@@ -92,7 +92,7 @@ func (s *Server) Start(listeners []config.Endpoint) {
 		NodeID: s.view.NodeID, ClusterID: s.view.ClusterID, Config: s.view.Static, Listeners: listeners,
 		Quorum: s.voter, Events: s.voter.Cursor(), Logger: s.o.Loggers.Named("controller"),
 		Connected: s.brokers.isConnected, Voters: s.voterIDs, OnFailure: s.o.OnFailure,
-		Limits: s.view.StaticLimits, Trackers: s.view.Trackers, Audit: s.o.Audit.Record,
+		Limits: s.view.StaticLimits, Trackers: s.view.Trackers, Audit: s.o.Audit.Record, Timeline: s.o.Events.Record,
 	})
 	s.brokers.ended = s.controller.Ended
 	s.balancer = s.newBalancer()

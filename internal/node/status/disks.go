@@ -34,7 +34,7 @@ func (r *Reporter) WatchDisks(ctx context.Context) error {
 		watching.Go(func() { r.serveProbes(ctx, d) })
 		watching.Go(func() {
 			for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
-				r.look(d)
+				r.lookAtDisk(d)
 				s.truncations.Store(new(truncations(d, r.view.Image, r.view.NodeID)))
 			}
 		})
@@ -54,8 +54,8 @@ func (r *Reporter) Space(dir uuid.UUID) (total, free int64) {
 	return 0, 0
 }
 
-// look checks the disk of d. If that fails, the last known free space stays.
-func (r *Reporter) look(d *storage.Dir) {
+// lookAtDisk checks the disk of d. If that fails, the last known free space stays.
+func (r *Reporter) lookAtDisk(d *storage.Dir) {
 	s := r.disks[d]
 	s.history.add(time.Now(), d.Disk().Stats())
 	s.setAside.Store(new(d.SetAside()))

@@ -1,22 +1,11 @@
 package status
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"ottla/internal/base/duty"
-	"ottla/internal/base/sleep"
 )
-
-// Watch looks at the node's health until ctx ends. So problems and duties are dated although nobody
-// asks. It waits for no disk.
-func (r *Reporter) Watch(ctx context.Context) error {
-	for next := time.Second; sleep.For(ctx, next) == nil; next = lookInterval { // soon after the start there is more to find
-		r.Problems()
-	}
-	return ctx.Err()
-}
 
 // stalledDuties returns the work of this node that stands still. serving says that it has a broker
 // that is running. Any other node only owes the calls to its disks.

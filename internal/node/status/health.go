@@ -43,6 +43,7 @@ type Options struct {
 	// Authenticator knows the node's own credentials.
 	Authenticator *security.Authenticator
 	Audit         *trail.Trail
+	Events        *trail.Events
 	Authorizer    *security.Authorizer
 	// Controller is nil on a node that is no controller.
 	Controller *server.Server
@@ -65,6 +66,7 @@ type source struct {
 type Reporter struct {
 	source
 	o         Options
+	changed   chan struct{} // of one slot; see LookSoon
 	diary     health.Diary
 	duties    duty.Watch
 	memory    memoryHistory
@@ -80,7 +82,7 @@ type Reporter struct {
 
 // NewReporter returns the reporter of a node, after a first check of its disks.
 func NewReporter(o Options) *Reporter {
-	r := &Reporter{source: source{o.Services, o.View, o.Dirs}, o: o, disks: map[*storage.Dir]*dirState{}}
+	r := &Reporter{source: source{o.Services, o.View, o.Dirs}, o: o, changed: make(chan struct{}, 1), disks: map[*storage.Dir]*dirState{}}
 	for _, d := range o.Dirs.All() {
 		r.disks[d] = &dirState{probes: make(chan chan<- checklist.Disk)}
 		r.look(d)
@@ -127,6 +129,7 @@ func (r *Reporter) facts() health.Facts {
 	}
 	f.Memory, f.Heap = r.memory.look(time.Now(), r.view.Trackers), heap()
 	f.Audit.Saving, f.Audit.Sending = r.o.Audit.Err()
+	f.Audit.SavingEvents, f.Audit.SendingEvents = r.o.Events.Err()
 	if r.o.Lifecycle != nil {
 		f.State = r.o.Lifecycle.State().String()
 	}

@@ -69,6 +69,7 @@ func TestBrowser(t *testing.T) {
 			"records": {"/topics/shop.orders/records?when=3600&partition=3", "Searched 100 records of partition 3"}, "record": {"/topics/shop.orders/records?partition=3&offset=7", "Two records on each side"},
 			"groups": {"/groups", "billing"}, "group": {"/groups/billing", "Committed"}, "brokers": {"/brokers", "All 3 brokers are in service."},
 			"policies": {"/policies", "Rules for topics"},
+			"events":   {"/events", "starts for the first time"},
 			"usage":    {"/usage", "Topics, by prefix"},
 			"settings": {"/settings", "offsets.topic.replication.factor"}, "missing": {"/topics/none", "There is no topic none"},
 		} {

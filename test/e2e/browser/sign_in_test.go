@@ -106,7 +106,7 @@ func TestBrowserSignIn(t *testing.T) {
 	look(t, ctx, site, "This console requires you to sign in.", "sign-in")
 	signIn("vera", "1 topic")
 	expect(ctx, t, `[location.pathname, document.title, document.cookie].join()`, "/topics,Topics · production · ottla,")
-	expect(ctx, t, `[...document.querySelectorAll('header nav a')].filter(a => a.offsetWidth).map(a => a.text).join()`, "Topics,Groups,Schemas,Transactions,Tables,Usage,Policies,Audit")
+	expect(ctx, t, `[...document.querySelectorAll('header nav a')].filter(a => a.offsetWidth).map(a => a.text).join()`, "Topics,Groups,Schemas,Transactions,Tables,Usage,Policies,Events,Audit")
 	expect(ctx, t, status("/topics/salaries"), "403")
 	inspect(t, ctx, "team-topics")
 

@@ -281,6 +281,10 @@ func (a attempt) String() string {
 type standstill struct {
 	attempt
 	since, last time.Time // when the first began, and the last ended
+	// See client.noteFelt.
+	paused      *machine
+	pausedSince time.Time
+	isExplained bool
 }
 
 // longestPause is the most time between two attempts of a client that keeps trying.
@@ -301,6 +305,7 @@ func (c *client) noteAttempt(a attempt, began time.Time, err error) {
 		*s = standstill{attempt: a, since: began}
 	}
 	s.last = time.Now()
+	c.noteFelt(s)
 	unreportedFor := func() time.Duration {
 		c.health.mu.Lock()
 		defer c.health.mu.Unlock()

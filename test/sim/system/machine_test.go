@@ -449,6 +449,9 @@ func (m *machine) logger(p *process) *slog.Logger {
 		if !m.isKilled(p) {
 			m.cluster.logf("node %d %s", m.id, line)
 		}
+		if bytes.Contains(line, []byte("logger=events")) { // they repeat other lines, and name many topics
+			return
+		}
 		if bytes.Contains(line, []byte("a disk is stalled")) {
 			p.stalled.Store(true)
 		}

@@ -30,6 +30,7 @@ type execution struct {
 	overdue sync.WaitGroup // the goroutines that wait for late responses
 	// watchers are the clients that look at mirrors until stepsEnded is set.
 	watchers   sync.WaitGroup
+	calmEnds   sync.Once // see checkCalm
 	stepsEnded atomic.Bool
 
 	mu        sync.Mutex
@@ -56,6 +57,7 @@ type run struct {
 	audited bool
 	samples []sample // by the operation measure
 	health  healthWatch
+	felt    feltFaults
 }
 
 // execute runs a plan, audits the clusters, and fails t with the first violation.
@@ -89,9 +91,10 @@ func execute(t *testing.T, p plan) {
 		first.prepareRegistry()
 	}
 	x.perform(p.steps)
+	x.checkCalm()
 	x.stepsEnded.Store(true)
 	x.watchers.Wait()
-	x.inPhases((*run).audit, (*run).awaitNoStall)
+	x.inPhases((*run).audit, (*run).awaitNoStall, (*run).awaitEventsOfAbsences)
 	stopWatching()
 	x.inPhases((*run).checkConnectionsEnd, (*run).stopAll)
 	common.settleCopies()
@@ -144,6 +147,9 @@ func (x *execution) perform(steps []step) {
 				return
 			}
 			r.logf("step %v", s)
+			if !slices.Contains(faultless, s.verb) {
+				x.checkCalm()
+			}
 			if slices.Contains(slowdowns, s.verb) {
 				defer r.beginSlowdown()()
 			} else if op.class == faultOp || op.class == clockOp {

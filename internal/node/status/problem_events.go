@@ -1,0 +1,198 @@
+package status
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/audit/timeline"
+	"ottla/internal/audit/trail"
+	"ottla/internal/base/sleep"
+	"ottla/internal/broker/lifecycle"
+	"ottla/internal/observe/health"
+)
+
+// A problem gets an event when it begins, and one when it ends. Whether it has begun is read from
+// the stored events, which outlast a restart and reach the next active controller. So the nodes
+// only have to agree on who records what:
+//
+//   - A problem of the cluster, which every node sees, is recorded by the active controller.
+//   - Any other is recorded by the node that has it. That of a group follows its coordinator.
+
+const (
+	// confirmAfter is how long a problem has to be there, or gone, to get an event. The event has
+	// the time of the first look. Shorter ones are part of each start and each new topic.
+	confirmAfter = 2 * time.Second
+	// inheritedWait replaces it for the end of a problem that this process has not seen. After a
+	// start or an election it takes that long to find most problems again.
+	inheritedWait = 30 * time.Second
+	// looksShare is the most of the time that looks may take, apart from one in each lookInterval.
+	looksShare = 0.01
+
+	clusterPrefix = "cluster-" // of the id of a problem of the cluster
+)
+
+// LookSoon says that the node's problems may have changed. It does not block.
+func (r *Reporter) LookSoon() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Watch looks at the node's health until ctx ends. So problems and duties are dated although nobody
+// asks, and problems get their events. It waits for no disk.
+func (r *Reporter) Watch(ctx context.Context) error {
+	recorder := problemRecorder{node: r.view.NodeID, events: r.o.Events}
+	next := time.NewTimer(0) // soon after the start there is more to find
+	defer next.Stop()
+	for rest := time.Second; sleep.For(ctx, rest) == nil; {
+		select {
+		case <-next.C:
+		case <-r.changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		began, interval := time.Now(), lookInterval
+		if recorder.update(r.look()) {
+			interval = confirmAfter
+		}
+		next.Reset(interval)
+		rest = min(max(time.Second, time.Duration(float64(time.Since(began))/looksShare)), lookInterval)
+	}
+	return ctx.Err()
+}
+
+// A look is what a node has found at a moment.
+type look struct {
+	at       time.Time
+	problems []health.Problem
+	isActive bool // the node is the active controller
+	// isPartial says that its broker starts or stops, and so does not know all its problems.
+	isPartial bool
+}
+
+func (r *Reporter) look() look {
+	f := r.facts()
+	l := look{at: time.Now(), isPartial: f.State != "" && f.State != lifecycle.StateRunning.String()}
+	if r.o.Controller != nil {
+		_, l.isActive = r.o.Controller.Controller().Active()
+	}
+	if l.isActive { // health leaves these to the brokers
+		f.Settings = r.faulty.get(r.view.Image(), r.view.Config(), r.findFaultySettings)
+	}
+	l.problems = health.Problems(f)
+	r.diary.Date(l.problems, l.at)
+	return l
+}
+
+// A problemRecorder records the beginnings and ends of problems. One goroutine uses it.
+type problemRecorder struct {
+	node   int32
+	events *trail.Events
+	// watched has the problems that this node sees, or has to end, by id.
+	watched map[string]*watchedProblem
+}
+
+type watchedProblem struct {
+	// The first looks since which it has been there, or has been gone. One of them is zero.
+	seen, gone  time.Time
+	isInherited bool // this process has not seen it
+}
+
+// update records what a look confirms. It reports whether the next look should be soon: a change
+// is not confirmed yet, or a critical problem may end.
+func (p *problemRecorder) update(l look) (soon bool) {
+	present, last := map[string]timeline.Event{}, p.events.LastOfProblems()
+	for i := range l.problems {
+		if e, ok := p.beginning(&l.problems[i]); ok && (l.isActive || !strings.HasPrefix(e.Problem, clusterPrefix)) {
+			present[e.Problem] = e
+		}
+	}
+	watched := map[string]*watchedProblem{}
+	for _, id := range slices.Sorted(maps.Keys(present)) {
+		e, w := present[id], p.watched[id]
+		if w == nil || w.seen.IsZero() {
+			w = &watchedProblem{seen: l.at}
+		}
+		watched[id], soon = w, soon || e.Severity == timeline.Critical
+		isNews := !last[id].IsOpen || e.Severity == timeline.Critical && last[id].Event().Severity != timeline.Critical
+		switch {
+		case !isNews:
+		case l.at.Sub(w.seen) < confirmAfter:
+			soon = true
+		default:
+			if last[id].IsOpen { // it has become critical
+				e.Time = l.at
+			}
+			// An event from before the retention, or before the last end, would not open the problem.
+			e.Time = latest(e.Time, l.at.Add(-p.events.Retention()/2), last[id].Time.Add(time.Millisecond))
+			p.events.Record(e)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(last)) {
+		if w := p.watched[id]; watched[id] == nil && p.hasToEnd(id, last[id], l) {
+			watched[id], soon = p.noteGone(w, last[id], l), true
+		}
+	}
+	p.watched = watched
+	return soon
+}
+
+// hasToEnd reports whether it is this node's task to end a problem that it does not see.
+func (p *problemRecorder) hasToEnd(id string, last trail.LastOfProblem, l look) bool {
+	if strings.HasPrefix(id, clusterPrefix) {
+		return last.IsOpen && l.isActive
+	}
+	return last.IsOpen && !l.isPartial && (last.RecordedBy == p.node || p.watched[id] != nil)
+}
+
+// noteGone records the end of a problem once that is confirmed. w may be nil.
+func (p *problemRecorder) noteGone(w *watchedProblem, last trail.LastOfProblem, l look) *watchedProblem {
+	if w == nil || w.gone.IsZero() {
+		w = &watchedProblem{gone: l.at, isInherited: w == nil}
+	}
+	if gone := l.at.Sub(w.gone); gone < confirmAfter || w.isInherited && gone < inheritedWait {
+		return w
+	}
+	e := last.Event()
+	e.Kind, e.Severity, e.Summary, e.Details = timeline.ProblemEnded, timeline.Info, "Ended: "+e.Summary, ""
+	e.Began, e.Time = e.Time, latest(w.gone, e.Time.Add(time.Millisecond))
+	p.events.Record(e)
+	return nil
+}
+
+// beginning returns the event with which a problem begins. It returns false for those that the
+// events of nodes tell better: that the node's own broker is not in service, a demotion, and an
+// eviction.
+func (p *problemRecorder) beginning(problem *health.Problem) (timeline.Event, bool) {
+	if problem.Kind == health.NotInService && problem.Subject() == "" || problem.Kind == health.BrokerSick && problem.Severity == health.Warning {
+		return timeline.Event{}, false
+	}
+	e := timeline.Event{Time: problem.Since, Kind: timeline.ProblemBegan, Severity: timeline.Severity(problem.Severity), Cause: string(problem.Kind),
+		Summary: problem.What, Details: problem.Means, Group: problem.OnlyGroup()}
+	if topic := problem.OnlyTopic(); topic != "" {
+		e.Topics = []timeline.Topic{{Name: topic}}
+	}
+	prefix := clusterPrefix
+	switch other, isOfOther := problem.OtherNode(); {
+	case isOfOther:
+		e.Nodes = []int32{other}
+	case problem.OfNode && e.Group != "":
+		prefix = "group-"
+	case problem.OfNode:
+		prefix, e.Nodes = fmt.Sprintf("node%d-", p.node), []int32{p.node}
+	case problem.Kind == health.NoController:
+		prefix = "quorum-"
+	}
+	// The subject may name a topic, which not every reader of the event may know.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %q %q", problem.Kind, problem.Subject(), e.Group))
+	e.Problem = fmt.Sprintf("%s%x", prefix, sum[:8])
+	return e, true
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
