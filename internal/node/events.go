@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/audit/timeline"
-	"ottla/internal/auth"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica/outlier"
@@ -22,8 +21,7 @@ func (n *Node) Events() timeline.Recorder { return n.events.Record }
 
 // History returns the events that this node has, the newest first. It applies no permissions.
 func (n *Node) History(f timeline.Filter) []timeline.Event {
-	all := timeline.Reader{SeesAll: true, May: func(auth.Operation, auth.ResourceType, string) bool { return true }}
-	return n.events.Select(f, all, math.MaxInt).Events
+	return n.events.Select(f, timeline.Unrestricted, math.MaxInt).Events
 }
 
 // openEvents reads the file of events, and keeps it and the controllers up to date.

@@ -100,7 +100,7 @@ var mayImport = map[string]string{
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
 	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
-	"node/status": "broker/charts observe/history observe/grouplag audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
+	"node/status": "audit broker/charts observe/history observe/grouplag audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
 		"replica storage storage/iosched storage/integrity",
 	"host/view":             "capacity config metadata protocol",

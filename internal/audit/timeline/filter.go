@@ -68,6 +68,9 @@ type Reader struct {
 	SeesAll bool
 }
 
+// Unrestricted is a reader with all permissions.
+var Unrestricted = Reader{May: func(auth.Operation, auth.ResourceType, string) bool { return true }, SeesAll: true}
+
 // ShownTo returns what a reader may see of the event, or false if that is nothing.
 //
 // An event about a group needs Describe on the group. Any other needs Describe on the cluster, or

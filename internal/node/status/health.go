@@ -85,7 +85,7 @@ func NewReporter(o Options) *Reporter {
 	r := &Reporter{source: source{o.Services, o.View, o.Dirs}, o: o, changed: make(chan struct{}, 1), disks: map[*storage.Dir]*dirState{}}
 	for _, d := range o.Dirs.All() {
 		r.disks[d] = &dirState{probes: make(chan chan<- checklist.Disk)}
-		r.look(d)
+		r.lookAtDisk(d)
 	}
 	return r
 }

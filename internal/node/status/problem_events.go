@@ -5,15 +5,20 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"ottla/internal/audit"
 	"ottla/internal/audit/timeline"
 	"ottla/internal/audit/trail"
 	"ottla/internal/base/sleep"
 	"ottla/internal/broker/lifecycle"
+	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
 	"ottla/internal/observe/health"
+	"ottla/internal/protocol/records"
 )
 
 // A problem gets an event when it begins, and one when it ends. Whether it has begun is read from
@@ -21,7 +26,8 @@ import (
 // only have to agree on who records what:
 //
 //   - A problem of the cluster, which every node sees, is recorded by the active controller.
-//   - Any other is recorded by the node that has it. That of a group follows its coordinator.
+//   - A problem of a group is recorded by its coordinator.
+//   - Any other is recorded by the node that has it.
 
 const (
 	// confirmAfter is how long a problem has to be there, or gone, to get an event. The event has
@@ -33,7 +39,8 @@ const (
 	// looksShare is the most of the time that looks may take, apart from one in each lookInterval.
 	looksShare = 0.01
 
-	clusterPrefix = "cluster-" // of the id of a problem of the cluster
+	// The id of a problem begins with one of these, unless its node records it.
+	clusterPrefix, groupPrefix = "cluster-", "group-"
 )
 
 // LookSoon says that the node's problems may have changed. It does not block.
@@ -74,16 +81,28 @@ type look struct {
 	isActive bool // the node is the active controller
 	// isPartial says that its broker starts or stops, and so does not know all its problems.
 	isPartial bool
+	// coordinator returns the broker that coordinates a group, or -1, and whether that has the
+	// events of all nodes.
+	coordinator func(group string) (id int32, hasAll bool)
 }
 
 func (r *Reporter) look() look {
 	f := r.facts()
 	l := look{at: time.Now(), isPartial: f.State != "" && f.State != lifecycle.StateRunning.String()}
+	img := r.view.Image()
+	l.coordinator = func(group string) (int32, bool) {
+		topic := img.TopicByName(records.GroupTopic)
+		if topic == nil {
+			return -1, false
+		}
+		p := topic.Partition(coordinator.PartitionFor(group, int32(topic.PartitionCount())))
+		return p.Leader, p.Leader == metadata.NoLeader || img.Controller(p.Leader) != nil
+	}
 	if r.o.Controller != nil {
 		_, l.isActive = r.o.Controller.Controller().Active()
 	}
 	if l.isActive { // health leaves these to the brokers
-		f.Settings = r.faulty.get(r.view.Image(), r.view.Config(), r.findFaultySettings)
+		f.Settings = r.faulty.get(img, r.view.Config(), r.findFaultySettings)
 	}
 	l.problems = health.Problems(f)
 	r.diary.Date(l.problems, l.at)
@@ -145,10 +164,20 @@ func (p *problemRecorder) update(l look) (soon bool) {
 
 // hasToEnd reports whether it is this node's task to end a problem that it does not see.
 func (p *problemRecorder) hasToEnd(id string, last trail.LastOfProblem, l look) bool {
-	if strings.HasPrefix(id, clusterPrefix) {
-		return last.IsOpen && l.isActive
+	switch {
+	case !last.IsOpen:
+		return false
+	case strings.HasPrefix(id, clusterPrefix):
+		return l.isActive
+	case l.isPartial:
+		return false
+	case strings.HasPrefix(id, groupPrefix):
+		// A coordinator that is only a broker does not know what its predecessor has recorded.
+		if coordinator, hasAll := l.coordinator(last.Event().Group); coordinator == p.node || hasAll {
+			return coordinator == p.node
+		}
 	}
-	return last.IsOpen && !l.isPartial && (last.RecordedBy == p.node || p.watched[id] != nil)
+	return last.RecordedBy == p.node || p.watched[id] != nil
 }
 
 // noteGone records the end of a problem once that is confirmed. w may be nil.
@@ -161,9 +190,24 @@ func (p *problemRecorder) noteGone(w *watchedProblem, last trail.LastOfProblem, 
 	}
 	e := last.Event()
 	e.Kind, e.Severity, e.Summary, e.Details = timeline.ProblemEnded, timeline.Info, "Ended: "+e.Summary, ""
-	e.Began, e.Time = e.Time, latest(w.gone, e.Time.Add(time.Millisecond))
+	e.Began, e.Time = e.Time, latest(p.endOf(&e, w.gone), e.Time.Add(time.Millisecond))
 	p.events.Record(e)
 	return nil
+}
+
+// endOf returns when a problem has ended that was found gone at a time. Health knows only after a
+// while that a group has stopped rebalancing, so that problem ends with the last such rebalance.
+func (p *problemRecorder) endOf(began *timeline.Event, gone time.Time) time.Time {
+	if began.Cause != "group_rebalancing" || began.Group == "" {
+		return gone
+	}
+	f := timeline.Filter{Group: began.Group, Kinds: []timeline.Kind{timeline.Rebalance}, Since: began.Time, Until: gone}
+	for _, e := range p.events.Select(f, timeline.Unrestricted, math.MaxInt).Events {
+		if e.Group == began.Group && e.Severity != timeline.Info {
+			return e.Time
+		}
+	}
+	return gone
 }
 
 // beginning returns the event with which a problem begins. It returns false for those that the
@@ -182,8 +226,8 @@ func (p *problemRecorder) beginning(problem *health.Problem) (timeline.Event, bo
 	switch other, isOfOther := problem.OtherNode(); {
 	case isOfOther:
 		e.Nodes = []int32{other}
-	case problem.OfNode && e.Group != "":
-		prefix = "group-"
+	case strings.HasPrefix(e.Cause, "group_") && e.Group != "" && e.Group == audit.Sanitize(e.Group):
+		prefix = groupPrefix // the stored name tells its coordinator
 	case problem.OfNode:
 		prefix, e.Nodes = fmt.Sprintf("node%d-", p.node), []int32{p.node}
 	case problem.Kind == health.NoController:

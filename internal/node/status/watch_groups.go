@@ -40,6 +40,7 @@ func (r *Reporter) WatchGroups(ctx context.Context) error {
 		if next = lookInterval; readers.HasWaits() {
 			next = waitingInterval
 		}
+		r.LookSoon()
 		next = max(next, time.Duration(float64(took)/groupsShare))
 	}
 	return ctx.Err()
