@@ -12,7 +12,7 @@ const eventsTable = events => table('events', 'Events, the newest first', [
   ['About', e => few([...e.group ? [groupLink(e.group)] : [], ...(e.nodes ?? []).map(node => link(eventsPath({ node }), `Node ${node}`)), ...(e.topics ?? []).map(t => topicLink(t.name))], x => x)],
 ], events, { key: e => `${e.time} ${e.recorded_by} ${e.kind}`, className: 'list.stack.audit.events' });
 
-// A topic's page has its changes in a section of their own.
+// A topic's changes, and a group's rebalances, have sections of their own.
 window.eventsSection = query => {
   const events = get(latestEvents(query))?.events.filter(e => !query.topic || !e.change) ?? [];
   return h('div', unknown('The events are', latestEvents(query)), events.length > 0 && section('Events', link(eventsPath(query), 'All events'), eventsTable(events)));

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/capacity"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol/records"
 )
 
 // PartitionFor returns the partition of an internal topic that a key belongs to: a group id, a
@@ -36,6 +37,11 @@ func partitionOf(img *metadata.Image, topic, key string) int32 {
 		return -1
 	}
 	return PartitionFor(key, int32(t.PartitionCount()))
+}
+
+// OfGroup returns the broker that coordinates a group, or -1.
+func OfGroup(img *metadata.Image, group string) int32 {
+	return leaderOf(img, records.GroupTopic, group)
 }
 
 // leaderOf returns the broker that coordinates a key, or nobody.

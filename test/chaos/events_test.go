@@ -61,7 +61,7 @@ func TestEventsTellFiveIncidents(t *testing.T) {
 	incidents[2] = c.lowerRetention()
 	clients.Wait()
 	incidents = append(incidents, c.killActiveController(), c.stallADisk())
-	pause(t.Context(), 5*time.Second) // the last end is confirmed
+	pause(t.Context(), eventTolerance) // the last ends are confirmed
 	stopLoad()
 
 	for _, n := range c.nodes {
@@ -79,6 +79,17 @@ func TestEventsTellFiveIncidents(t *testing.T) {
 	}
 	for _, in := range incidents {
 		in.check(t, events)
+	}
+	open := map[string]string{}
+	for _, e := range events {
+		if e.Kind == timeline.ProblemBegan && e.Cause != "group_rebalancing" { // health waits longer for that end
+			open[e.Problem] = e.Summary
+		} else {
+			delete(open, e.Problem)
+		}
+	}
+	if len(open) > 0 {
+		t.Errorf("these problems have no end: %v", open)
 	}
 }
 
@@ -166,7 +177,11 @@ func (c *cluster) overrunPollInterval() incident {
 		if c.must("join", err); err != nil {
 			break
 		}
-		_, err = (&kmsg.SyncGroupRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID}).RequestWith(ctx, client)
+		synced, err := (&kmsg.SyncGroupRequest{Group: group, Generation: joined.Generation, MemberID: joined.MemberID,
+			ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}).RequestWith(ctx, client)
+		if err == nil {
+			err = kerr.ErrorForCode(synced.ErrorCode)
+		}
 		pause(ctx, pollInterval)
 		_, leaving := (&kmsg.LeaveGroupRequest{Group: group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: joined.MemberID, Reason: new(reason)}}}).RequestWith(ctx, client)
 		c.must("sync and leave", errors.Join(err, leaving))
@@ -255,8 +270,9 @@ func (c *cluster) stallADisk() incident {
 			strings.Contains(e.Summary, n.data()) && strings.Contains(e.Summary, "stalled")
 	}
 	in := incident{name: fmt.Sprintf("the disk of node %d stalls", n.host), began: time.Now(),
-		begins: func(e timeline.Event) bool { return isStall(e, timeline.ProblemBegan) },
-		ends:   func(e timeline.Event) bool { return isStall(e, timeline.ProblemEnded) }}
+		repeats: true, // a frozen file system still completes some calls, so the stall may pause
+		begins:  func(e timeline.Event) bool { return isStall(e, timeline.ProblemBegan) },
+		ends:    func(e timeline.Event) bool { return isStall(e, timeline.ProblemEnded) }}
 	thaw := n.stallDisk()
 	pause(c.t.Context(), incidentTime)
 	in.ended = time.Now()

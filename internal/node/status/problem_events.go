@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -16,9 +17,7 @@ import (
 	"ottla/internal/base/sleep"
 	"ottla/internal/broker/lifecycle"
 	"ottla/internal/coordinator"
-	"ottla/internal/metadata"
 	"ottla/internal/observe/health"
-	"ottla/internal/protocol/records"
 )
 
 // A problem gets an event when it begins, and one when it ends. Whether it has begun is read from
@@ -34,8 +33,11 @@ const (
 	// the time of the first look. Shorter ones are part of each start and each new topic.
 	confirmAfter = 2 * time.Second
 	// inheritedWait replaces it for the end of a problem that this process has not seen. After a
-	// start or an election it takes that long to find most problems again.
-	inheritedWait = 30 * time.Second
+	// start it takes that long to find most problems again. Those of the cluster are in the
+	// metadata, or show in the first election timeout.
+	inheritedWait, inheritedClusterWait = 30 * time.Second, 5 * time.Second
+	// flickerGap is how long a problem that is not confirmed yet may be gone, and keep its time.
+	flickerGap = 5 * time.Second
 	// looksShare is the most of the time that looks may take, apart from one in each lookInterval.
 	looksShare = 0.01
 
@@ -81,7 +83,7 @@ type look struct {
 	isActive bool // the node is the active controller
 	// isPartial says that its broker starts or stops, and so does not know all its problems.
 	isPartial bool
-	// coordinator returns the broker that coordinates a group, or -1, and whether that has the
+	// coordinator returns the broker that coordinates a group, or -1, and whether it has the
 	// events of all nodes.
 	coordinator func(group string) (id int32, hasAll bool)
 }
@@ -91,12 +93,8 @@ func (r *Reporter) look() look {
 	l := look{at: time.Now(), isPartial: f.State != "" && f.State != lifecycle.StateRunning.String()}
 	img := r.view.Image()
 	l.coordinator = func(group string) (int32, bool) {
-		topic := img.TopicByName(records.GroupTopic)
-		if topic == nil {
-			return -1, false
-		}
-		p := topic.Partition(coordinator.PartitionFor(group, int32(topic.PartitionCount())))
-		return p.Leader, p.Leader == metadata.NoLeader || img.Controller(p.Leader) != nil
+		id := coordinator.OfGroup(img, group)
+		return id, id < 0 || img.Controller(id) != nil // without one, the problem waits for the next
 	}
 	if r.o.Controller != nil {
 		_, l.isActive = r.o.Controller.Controller().Active()
@@ -120,7 +118,14 @@ type problemRecorder struct {
 type watchedProblem struct {
 	// The first looks since which it has been there, or has been gone. One of them is zero.
 	seen, gone  time.Time
-	isInherited bool // this process has not seen it
+	first       time.Time // its beginning, before any flicker
+	isInherited bool      // this process has not seen it
+}
+
+// noteGone notes that a look has not found the problem, and returns for how long none has.
+func (w *watchedProblem) noteGone(now time.Time) time.Duration {
+	w.seen, w.gone = time.Time{}, cmp.Or(w.gone, now)
+	return now.Sub(w.gone)
 }
 
 // update records what a look confirms. It reports whether the next look should be soon: a change
@@ -135,9 +140,10 @@ func (p *problemRecorder) update(l look) (soon bool) {
 	watched := map[string]*watchedProblem{}
 	for _, id := range slices.Sorted(maps.Keys(present)) {
 		e, w := present[id], p.watched[id]
-		if w == nil || w.seen.IsZero() {
-			w = &watchedProblem{seen: l.at}
+		if w == nil || w.isInherited {
+			w = &watchedProblem{first: e.Time}
 		}
+		w.seen, w.gone = cmp.Or(w.seen, l.at), time.Time{}
 		watched[id], soon = w, soon || e.Severity == timeline.Critical
 		isNews := !last[id].IsOpen || e.Severity == timeline.Critical && last[id].Event().Severity != timeline.Critical
 		switch {
@@ -145,17 +151,25 @@ func (p *problemRecorder) update(l look) (soon bool) {
 		case l.at.Sub(w.seen) < confirmAfter:
 			soon = true
 		default:
-			if last[id].IsOpen { // it has become critical
+			if e.Time = w.first; last[id].IsOpen { // it has become critical
 				e.Time = l.at
 			}
-			// An event from before the retention, or before the last end, would not open the problem.
+			// An event from before the retention, or before the last end, would not open the
+			// problem.
 			e.Time = latest(e.Time, l.at.Add(-p.events.Retention()/2), last[id].Time.Add(time.Millisecond))
 			p.events.Record(e)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(last)) {
 		if w := p.watched[id]; watched[id] == nil && p.hasToEnd(id, last[id], l) {
-			watched[id], soon = p.noteGone(w, last[id], l), true
+			if w, soon = cmp.Or(w, &watchedProblem{isInherited: true}), true; !p.end(id, w, last[id], l.at) {
+				watched[id] = w
+			}
+		}
+	}
+	for id, w := range p.watched {
+		if present[id].Problem == "" && !last[id].IsOpen && w.noteGone(l.at) < flickerGap {
+			watched[id], soon = w, true
 		}
 	}
 	p.watched = watched
@@ -180,25 +194,28 @@ func (p *problemRecorder) hasToEnd(id string, last trail.LastOfProblem, l look) 
 	return last.RecordedBy == p.node || p.watched[id] != nil
 }
 
-// noteGone records the end of a problem once that is confirmed. w may be nil.
-func (p *problemRecorder) noteGone(w *watchedProblem, last trail.LastOfProblem, l look) *watchedProblem {
-	if w == nil || w.gone.IsZero() {
-		w = &watchedProblem{gone: l.at, isInherited: w == nil}
+// end records the end of a problem once that is confirmed. It reports whether it did.
+func (p *problemRecorder) end(id string, w *watchedProblem, last trail.LastOfProblem, now time.Time) bool {
+	wait := confirmAfter
+	if w.isInherited {
+		if wait = inheritedWait; strings.HasPrefix(id, clusterPrefix) {
+			wait = inheritedClusterWait
+		}
 	}
-	if gone := l.at.Sub(w.gone); gone < confirmAfter || w.isInherited && gone < inheritedWait {
-		return w
+	if w.noteGone(now) < wait {
+		return false
 	}
 	e := last.Event()
 	e.Kind, e.Severity, e.Summary, e.Details = timeline.ProblemEnded, timeline.Info, "Ended: "+e.Summary, ""
 	e.Began, e.Time = e.Time, latest(p.endOf(&e, w.gone), e.Time.Add(time.Millisecond))
 	p.events.Record(e)
-	return nil
+	return true
 }
 
 // endOf returns when a problem has ended that was found gone at a time. Health knows only after a
 // while that a group has stopped rebalancing, so that problem ends with the last such rebalance.
 func (p *problemRecorder) endOf(began *timeline.Event, gone time.Time) time.Time {
-	if began.Cause != "group_rebalancing" || began.Group == "" {
+	if began.Cause != string(health.GroupRebalancing) || began.Group == "" {
 		return gone
 	}
 	f := timeline.Filter{Group: began.Group, Kinds: []timeline.Kind{timeline.Rebalance}, Since: began.Time, Until: gone}
@@ -219,7 +236,7 @@ func (p *problemRecorder) beginning(problem *health.Problem) (timeline.Event, bo
 	}
 	e := timeline.Event{Time: problem.Since, Kind: timeline.ProblemBegan, Severity: timeline.Severity(problem.Severity), Cause: string(problem.Kind),
 		Summary: problem.What, Details: problem.Means, Group: problem.OnlyGroup()}
-	if topic := problem.OnlyTopic(); topic != "" {
+	if topic := cmp.Or(problem.Topic, problem.OnlyTopic()); topic != "" {
 		e.Topics = []timeline.Topic{{Name: topic}}
 	}
 	prefix := clusterPrefix

@@ -23,7 +23,7 @@ func TestProblemEvents(t *testing.T) {
 		space   = health.Problem{Kind: health.LittleSpace, Severity: health.Warning, OfNode: true, What: "space"}
 		full    = health.Problem{Kind: health.LittleSpace, Severity: health.Critical, OfNode: true, What: "full"}
 		stuck   = health.Problem{Kind: health.GroupStuck, Severity: health.Warning, OfNode: true, What: "stuck", Path: "/groups/g"}
-		churn   = health.Problem{Kind: "group_rebalancing", Severity: health.Warning, OfNode: true, What: "churn", Path: "/groups/g"}
+		churn   = health.Problem{Kind: health.GroupRebalancing, Severity: health.Warning, OfNode: true, What: "churn", Path: "/groups/g"}
 	)
 	type phase struct {
 		seconds  int
@@ -32,20 +32,22 @@ func TestProblemEvents(t *testing.T) {
 		restart  bool
 	}
 	on := func(node int, p health.Problem) (of [2][]health.Problem) { of[node] = []health.Problem{p}; return of }
+	var none [2][]health.Problem
 	both := [2][]health.Problem{{offline}, {offline}}
 	for name, test := range map[string]struct {
 		phases []phase
 		want   string
 	}{
-		"too short": {[]phase{{1, 0, both, false}, {9, 0, [2][]health.Problem{}, false}}, ""},
-		"an election and a restart": {[]phase{{5, 0, both, false}, {5, 1, both, false}, {5, 1, [2][]health.Problem{}, true}, {5, 1, both, false}, {5, 1, [2][]health.Problem{}, false}},
+		"too short": {[]phase{{1, 0, both, false}, {9, 0, none, false}}, ""},
+		"an election and a restart": {[]phase{{5, 0, both, false}, {5, 1, both, false}, {4, 1, none, true}, {6, 1, both, false}, {5, 1, none, false}},
 			"0 offline, 20 Ended: offline"},
-		"gone with the controller": {[]phase{{5, 0, both, false}, {40, 1, [2][]health.Problem{}, false}}, "0 offline, 5 Ended: offline"},
-		"gone with a restart":      {[]phase{{5, 1, on(0, space), false}, {40, 1, [2][]health.Problem{}, true}}, "0 space, 5 Ended: space"},
+		"gone with the controller": {[]phase{{5, 0, both, false}, {7, 1, none, false}}, "0 offline, 5 Ended: offline"},
+		"gone with a restart":      {[]phase{{5, 1, on(0, space), false}, {40, 1, none, true}}, "0 space, 5 Ended: space"},
+		"a flicker":                {[]phase{{1, 0, both, false}, {3, 0, none, false}, {5, 0, both, false}, {1, 0, none, false}, {5, 0, both, false}}, "0 offline"},
 		"worse":                    {[]phase{{40, 0, on(0, space), false}, {5, 0, on(0, full), false}, {5, 0, on(0, space), false}}, "0 space, 40 full"},
-		"another coordinator": {[]phase{{5, 0, on(0, stuck), false}, {10, 1, [2][]health.Problem{}, false}, {40, 1, on(1, stuck), false}, {5, 1, [2][]health.Problem{}, false}},
+		"another coordinator": {[]phase{{5, 0, on(0, stuck), false}, {10, 1, none, false}, {40, 1, on(1, stuck), false}, {5, 1, none, false}},
 			"0 stuck, 55 Ended: stuck"},
-		"outlasts its cause": {[]phase{{60, 0, on(0, churn), false}, {5, 0, [2][]health.Problem{}, false}}, "0 churn, 7 Ended: churn"},
+		"outlasts its cause": {[]phase{{60, 0, on(0, churn), false}, {5, 0, none, false}}, "0 churn, 7 Ended: churn"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
