@@ -92,6 +92,7 @@ func example(api *protocol.API) kmsg.Request {
 			protocol.FetchMirrorSourceKey:  new(protocol.FetchMirrorSourceRequest),
 			protocol.AlterTableKey:         new(protocol.AlterTableRequest),
 			protocol.ReportAuditKey:        new(protocol.ReportAuditRequest),
+			protocol.ReportEventsKey:       new(protocol.ReportEventsRequest),
 			protocol.WriteTableKey:         new(protocol.WriteTableRequest),
 			protocol.WriteHoldsKey:         new(protocol.WriteHoldsRequest),
 			protocol.CompactRecordsKey:     new(protocol.CompactRecordsRequest),

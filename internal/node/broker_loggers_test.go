@@ -120,7 +120,7 @@ func TestBrokerLoggers(t *testing.T) {
 					t.Errorf("%s:\n got  %s\n want %s", what, got, want)
 				}
 			}
-			all := "balancer=WARN broker=WARN console=WARN controller=WARN coordinator=WARN kafka.authorizer.logger=WARN mirror=WARN quorum=WARN registry=WARN replica=WARN root=WARN storage=WARN table=WARN tiered=WARN transport=WARN"
+			all := "balancer=WARN broker=WARN console=WARN controller=WARN coordinator=WARN events=WARN kafka.authorizer.logger=WARN mirror=WARN quorum=WARN registry=WARN replica=WARN root=WARN storage=WARN table=WARN tiered=WARN transport=WARN"
 			expect("all", describe(c, "1"), all)
 			expect("of an empty list", describe(c, "1", []string{}...), all)
 			expect("by name", describe(c, "1", "nope", "storage"), "storage=WARN")
