@@ -270,9 +270,8 @@ func (c *cluster) stallADisk() incident {
 			strings.Contains(e.Summary, n.data()) && strings.Contains(e.Summary, "stalled")
 	}
 	in := incident{name: fmt.Sprintf("the disk of node %d stalls", n.host), began: time.Now(),
-		repeats: true, // a frozen file system still completes some calls, so the stall may pause
-		begins:  func(e timeline.Event) bool { return isStall(e, timeline.ProblemBegan) },
-		ends:    func(e timeline.Event) bool { return isStall(e, timeline.ProblemEnded) }}
+		begins: func(e timeline.Event) bool { return isStall(e, timeline.ProblemBegan) },
+		ends:   func(e timeline.Event) bool { return isStall(e, timeline.ProblemEnded) }}
 	thaw := n.stallDisk()
 	pause(c.t.Context(), incidentTime)
 	in.ended = time.Now()

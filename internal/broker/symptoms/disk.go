@@ -58,15 +58,18 @@ func (d *disk) stuck() int { return max(d.writes.stuck, d.reads.stuck) }
 
 // check is called at regular intervals. It does not wait for the disk.
 func (d *disk) check() {
-	d.checkScheduler()
 	d.checkDirection(&d.writes)
 	d.checkDirection(&d.reads)
+	d.checkScheduler() // last, so that its probe has until the next check
 }
 
 func (d *disk) checkDirection(r *direction) {
 	was := r.last
 	r.last = r.progress()
-	if !r.last.IsStuckSince(was) || d.dir.Err() != nil {
+	// A stall lasts until its probe returns. A frozen file system still completes the sync of a
+	// clean file, and the controller would put the broker back in service for that.
+	isStuck := r.last.IsStuckSince(was) || r.isStalled() && r.probing.Load()
+	if !isStuck || d.dir.Err() != nil {
 		if r.isStalled() {
 			d.logger.Info("a disk is no longer stalled", "path", d.dir.Path(), "operation", r.operation)
 		}

@@ -3,6 +3,7 @@ package symptoms
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -135,5 +136,38 @@ func TestSlowReaderGivesWayToAWrite(t *testing.T) {
 		}
 		response.Release()
 		f.ok(<-written)
+	})
+}
+
+// TestStallOutlastsASyncWithoutWork: on a frozen file system, only the calls that change something
+// hang.
+func TestStallOutlastsASyncWithoutWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, thawed := newFixture(t), make(chan struct{})
+		f.files.Inject(func(op vfs.Op) error {
+			if strings.HasSuffix(op.Path, probeFile) || op.Path == "/d/new" {
+				<-thawed
+			}
+			return nil
+		})
+		files := vfs.Watch(f.files)
+		d := newDisk(f.dir, files, &f.running, f.monitor.o.Logger)
+		isStalledAfter := func(checks int) bool {
+			for range checks {
+				synctest.Wait()
+				d.check()
+			}
+			return d.isStalled()
+		}
+		f.running.Go(func() { _ = files.Rename("/d/new", "/d/new") })
+		if !isStalledAfter(stalledAfter + 1) {
+			t.Error("the frozen disk is not stalled")
+		}
+		if f.ok(files.SyncDir("/d")); !isStalledAfter(1) {
+			t.Error("a sync has ended the stall, although the probe hangs")
+		}
+		if close(thawed); isStalledAfter(1) {
+			t.Error("the thawed disk is stalled")
+		}
 	})
 }
