@@ -76,7 +76,8 @@ var Unrestricted = Reader{May: func(auth.Operation, auth.ResourceType, string) b
 // An event about a group needs Describe on the group. Any other needs Describe on the cluster, or
 // on one of its topics. The topics that the reader may not describe are left out, also from the
 // count of partitions. Details are free text, so they need all topics that the event names, and
-// all that there are if it names none. Those of a rebalance are only about its group.
+// all that there are if it names none. So do those of a group's problem, which may name another
+// team's transaction. Those of a rebalance are only about its group.
 func (e Event) ShownTo(r Reader) (Event, bool) {
 	if e.Change != nil {
 		entry, ok := e.Change.ShownTo(r.May)
@@ -92,7 +93,7 @@ func (e Event) ShownTo(r Reader) (Event, bool) {
 			}
 		}
 		isWhole := len(all) > 0 && len(e.Topics) == len(all)+omitted
-		if !isWhole && e.Kind != Rebalance {
+		if (!isWhole || e.Group != "") && e.Kind != Rebalance {
 			e.Details = ""
 		}
 		// The summary of a problem counts the partitions of all its topics.

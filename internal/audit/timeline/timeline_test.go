@@ -33,6 +33,7 @@ func TestShownTo(t *testing.T) {
 		"omitted topics":        {Event{Topics: own, OmittedTopics: 1}, [3]string{"3", "3", "3 details"}},
 		"its own group":         {Event{Group: "shop.g", Topics: both}, [3]string{"3", "3", "5 details"}},
 		"another team's group":  {Event{Group: "pay.g", Topics: own}, [3]string{"", "", "3 details"}},
+		"its group's problem":   {Event{Group: "shop.g", Topics: own, Problem: "p"}, [3]string{"3", "3", "3 details"}},
 		"its own rebalance":     {Event{Group: "shop.g", Kind: Rebalance}, [3]string{"0 details", "0 details", "0 details"}},
 		"a group without topic": {Event{Group: "shop.g"}, [3]string{"0", "0", "0 details"}},
 	} {
