@@ -65,12 +65,13 @@ type move struct {
 	running *RunningReassignment
 }
 
-// original returns the replicas without those that a reassignment in progress adds.
+// original returns the replicas without those that a reassignment in progress adds. They are then
+// sorted by id, since only the controller knows the order that a cancellation restores.
 func (m move) original() []int32 {
 	if m.running == nil {
 		return m.From
 	}
-	return without(m.From, m.running.Adding)
+	return slices.Sorted(slices.Values(without(m.From, m.running.Adding)))
 }
 
 // target returns the replicas that the partition ends up with if nothing is changed.
