@@ -38,6 +38,9 @@ const (
 	inheritedWait, inheritedClusterWait = 30 * time.Second, 5 * time.Second
 	// flickerGap is how long a problem that is not confirmed yet may be gone, and keep its time.
 	flickerGap = 5 * time.Second
+	// effectsWithin is how much later than the first problem of a culprit another may begin, and be
+	// taken for a part of the same incident. A later one is news: a second disk may have stalled.
+	effectsWithin = time.Minute
 	// looksShare is the most of the time that looks may take, apart from one in each lookInterval.
 	looksShare = 0.01
 
@@ -120,6 +123,7 @@ type watchedProblem struct {
 	seen, gone  time.Time
 	first       time.Time // its beginning, before any flicker
 	isInherited bool      // this process has not seen it
+	wasOpen     bool      // its beginning has had an event
 }
 
 // noteGone notes that a look has not found the problem, and returns for how long none has.
@@ -131,19 +135,14 @@ func (w *watchedProblem) noteGone(now time.Time) time.Duration {
 // update records what a look confirms. It reports whether the next look should be soon: a change
 // is not confirmed yet, or a critical problem may end.
 func (p *problemRecorder) update(l look) (soon bool) {
-	present, last := map[string]timeline.Event{}, p.events.LastOfProblems()
-	for i := range l.problems {
-		if e, ok := p.beginning(&l.problems[i]); ok && (l.isActive || !strings.HasPrefix(e.Problem, clusterPrefix)) {
-			present[e.Problem] = e
-		}
-	}
-	watched := map[string]*watchedProblem{}
+	last := p.events.LastOfProblems()
+	present, watched := p.present(l, last), map[string]*watchedProblem{}
 	for _, id := range slices.Sorted(maps.Keys(present)) {
 		e, w := present[id], p.watched[id]
 		if w == nil || w.isInherited {
 			w = &watchedProblem{first: e.Time}
 		}
-		w.seen, w.gone = cmp.Or(w.seen, l.at), time.Time{}
+		w.seen, w.gone, w.wasOpen = cmp.Or(w.seen, l.at), time.Time{}, w.wasOpen || last[id].IsOpen
 		watched[id], soon = w, soon || e.Severity == timeline.Critical
 		isNews := !last[id].IsOpen || e.Severity == timeline.Critical && last[id].Event().Severity != timeline.Critical
 		switch {
@@ -151,13 +150,16 @@ func (p *problemRecorder) update(l look) (soon bool) {
 		case l.at.Sub(w.seen) < confirmAfter:
 			soon = true
 		default:
-			if e.Time = w.first; last[id].IsOpen { // it has become critical
+			// If it was open, it has become critical, or the store has evicted its beginning. With
+			// the old time it would be evicted again at once, and be recorded at each look.
+			if e.Time = w.first; w.wasOpen {
 				e.Time = l.at
 			}
 			// An event from before the retention, or before the last end, would not open the
 			// problem.
 			e.Time = latest(e.Time, l.at.Add(-p.events.Retention()/2), last[id].Time.Add(time.Millisecond))
 			p.events.Record(e)
+			w.wasOpen = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(last)) {
@@ -174,6 +176,38 @@ func (p *problemRecorder) update(l look) (soon bool) {
 	}
 	p.watched = watched
 	return soon
+}
+
+// present returns the beginnings of the problems that this node sees and records, by id. Those of
+// one cause are joined, as in health's commands. One that has begun by itself stays, so that it
+// does not end before it is over.
+func (p *problemRecorder) present(l look, last map[string]trail.LastOfProblem) map[string]timeline.Event {
+	var own []health.Problem
+	present, since, earliest := map[string]timeline.Event{}, map[string]time.Time{}, map[string]time.Time{}
+	for _, problem := range l.problems {
+		e, ok := p.beginning(&problem)
+		if !ok || !l.isActive && strings.HasPrefix(e.Problem, clusterPrefix) {
+			continue
+		}
+		own, since[e.Problem] = append(own, problem), e.Time
+		if last[e.Problem].IsOpen {
+			present[e.Problem] = e
+		}
+		if first, ok := earliest[problem.Culprit]; !ok || e.Time.Before(first) {
+			earliest[problem.Culprit] = e.Time
+		}
+	}
+	for i := range own {
+		if own[i].Since.Sub(earliest[own[i].Culprit]) > effectsWithin {
+			own[i].Culprit = ""
+		}
+	}
+	for _, problem := range health.JoinCauses(own) {
+		e, _ := p.beginning(&problem)
+		e.Time = since[e.Problem] // a duty is dated by its last advance, which was before the cause
+		present[e.Problem] = e
+	}
+	return present
 }
 
 // hasToEnd reports whether it is this node's task to end a problem that it does not see.

@@ -24,6 +24,11 @@ func TestProblemEvents(t *testing.T) {
 		full    = health.Problem{Kind: health.LittleSpace, Severity: health.Critical, OfNode: true, What: "full"}
 		stuck   = health.Problem{Kind: health.GroupStuck, Severity: health.Warning, OfNode: true, What: "stuck", Path: "/groups/g"}
 		churn   = health.Problem{Kind: health.GroupRebalancing, Severity: health.Warning, OfNode: true, What: "churn", Path: "/groups/g"}
+		down    = health.Problem{Kind: health.BrokerFenced, Severity: health.Critical, What: "down", Culprit: "node 2"}
+		lacking = health.Problem{Kind: health.UnderReplicated, Severity: health.Critical, What: "lacking", Culprit: "node 2"}
+		evicted = health.Problem{Kind: health.BrokerSick, Severity: health.Warning, OfNode: true, What: "evicted", Culprit: "node 2"}
+		failed  = health.Problem{Kind: health.LogDirFailed, Severity: health.Critical, OfNode: true, What: "failed", Culprit: "node 0"}
+		stalled = health.Problem{Kind: health.BrokerSick, Severity: health.Critical, OfNode: true, What: "stalled", Culprit: "node 0"}
 	)
 	type phase struct {
 		seconds  int
@@ -31,7 +36,7 @@ func TestProblemEvents(t *testing.T) {
 		problems [2][]health.Problem
 		restart  bool
 	}
-	on := func(node int, p health.Problem) (of [2][]health.Problem) { of[node] = []health.Problem{p}; return of }
+	on := func(node int, p ...health.Problem) (of [2][]health.Problem) { of[node] = p; return of }
 	var none [2][]health.Problem
 	both := [2][]health.Problem{{offline}, {offline}}
 	for name, test := range map[string]struct {
@@ -48,6 +53,11 @@ func TestProblemEvents(t *testing.T) {
 		"another coordinator": {[]phase{{5, 0, on(0, stuck), false}, {10, 1, none, false}, {40, 1, on(1, stuck), false}, {5, 1, none, false}},
 			"0 stuck, 55 Ended: stuck"},
 		"outlasts its cause": {[]phase{{60, 0, on(0, churn), false}, {5, 0, none, false}}, "0 churn, 7 Ended: churn"},
+		"one cause": {[]phase{{5, 0, on(0, down, lacking), false}, {1, 0, on(0, lacking), false}, {5, 0, none, false}},
+			"0 down, so lacking, 5 Ended: down, so lacking"},
+		"an effect before its cause": {[]phase{{5, 0, on(0, evicted, lacking), false}, {5, 0, on(0, down, lacking), false}, {5, 0, on(0, lacking), false}, {5, 0, none, false}},
+			"0 lacking, 5 down, so lacking, 10 Ended: down, so lacking, 15 Ended: lacking"},
+		"a later incident": {[]phase{{70, 0, on(0, failed), false}, {5, 0, on(0, failed, stalled), false}}, "0 failed, 70 stalled"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -82,4 +92,31 @@ func TestProblemEvents(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestEvictedProblemBeginsAgainOnce: other events have pushed out the beginning of a problem that
+// lasts.
+func TestEvictedProblemBeginsAgainOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		events := trail.NewEvents(trail.EventsOptions{MaxBytes: 8 << 10, Retention: 24 * time.Hour,
+			Lines: slog.New(slog.NewTextHandler(&log, nil)), Logger: slog.New(slog.DiscardHandler)})
+		recorder := problemRecorder{events: events}
+		stuck := []health.Problem{{Kind: health.GroupStuck, Severity: health.Warning, OfNode: true, What: "stuck", Path: "/groups/g", Since: time.Now()}}
+		watch := func(times int) {
+			for range times {
+				time.Sleep(time.Minute)
+				recorder.update(look{at: time.Now(), problems: stuck})
+			}
+		}
+		watch(2)
+		for len(events.LastOfProblems()) > 0 {
+			time.Sleep(time.Minute)
+			events.Record(timeline.Event{Kind: timeline.Rebalance, Group: "g"})
+		}
+		watch(5)
+		if lines, stored := strings.Count(log.String(), "kind=problem_began"), len(events.LastOfProblems()); lines != 2 || stored != 1 {
+			t.Errorf("%d beginnings were logged, and %d problems are stored; want 2 and 1", lines, stored)
+		}
+	})
 }
