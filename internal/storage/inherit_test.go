@@ -21,7 +21,7 @@ var afterReopening = map[string]string{
 	"the options, or the files": `home path name tp topicID movedTo logger config start durable recoveryPoint recovered foundFlushed binding dir.unsynced
 		segments.Pointer segments.end segments.begun segments.jitter list.bases list.outdated epochs.unsaved epochs.saved epochs.lastSaved
 		remote.marked compaction.compactedTo compaction.marks quarantine.listed producers.snapshotAt integrity.saved`,
-	"Log.inherit": `integrity.state remote.start epochs.cache producers.reset producers.mu segments.arrivals`,
+	"Log.inherit": `integrity.state remote.start epochs.cache producers.reset producers.mu producers.txnEnd segments.arrivals`,
 	"the replica": `quarantine.highWatermark mu.onDurable integrity.onChange awaited retiring`,
 	"nowhere, and without it less is deleted or more is copied": `remote.copiedTo remote.mayCompact remote.compactTo compaction.leases request`,
 	"nowhere: it is about a start, or about work in progress": `dir.appending dir.closed dir.gate heldBack flushing identifying swapping queued flushErr mu.Mutex
