@@ -39,46 +39,53 @@ func (r *Reporter) RecordLags(ctx context.Context) error {
 	step := history.Hour.Step()
 	// It looks in the middle of each step, so that a look that is a little late misses none.
 	for sleep.For(ctx, step-time.Since(time.Now().Add(-step/2).Truncate(step).Add(step/2))) == nil {
-		r.recordLags(ctx)
+		began := time.Now()
+		size := r.recordLags(ctx)
+		_ = sleep.For(ctx, restAfter(began, size)) // if ctx ends, so does the loop
 	}
 	return ctx.Err()
 }
 
-func (r *Reporter) recordLags(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, groupsWait)
+// recordLags returns how many groups and partitions it has looked at.
+func (r *Reporter) recordLags(running context.Context) (size int) {
+	ctx, cancel := context.WithTimeout(running, groupsWait)
 	defer cancel()
 	groups, img := r.Groups.Survey(ctx), r.view.Image()
 	r.addShareOffsets(ctx, groups)
 	for batch, lags := range r.lagBatches(ctx, groups) {
+		if running.Err() != nil {
+			break
+		}
 		var ofTopics, ofPartitions []history.Sample
 		for i, g := range batch {
 			if _, ofReplays := img.ReplayedGroup(g.Group); ofReplays && g.Members == 0 {
 				continue
 			}
 			for topic, partitions := range lags[i] {
-				sum, each := lagSamples(history.Subject{Name: g.Group, Topic: topic}, partitions)
-				ofTopics, ofPartitions = append(ofTopics, sum), append(ofPartitions, each...)
+				size += len(partitions)
+				total, each := lagSamples(history.Subject{Name: g.Group, Topic: topic}, partitions)
+				ofTopics, ofPartitions = append(ofTopics, total), append(ofPartitions, each...)
 			}
 		}
 		r.Charts.Store.Add(time.Now(), history.Group, ofTopics...)
 		r.Charts.Store.Add(time.Now(), history.Partition, ofPartitions...)
 	}
+	return size + len(groups)
 }
 
 // lagSamples returns the lag of a group in a topic, and in each partition where its age is known.
-func lagSamples(of history.Subject, partitions []lag.Partition) (sum history.Sample, each []history.Sample) {
-	sum.Subject = of
-	seconds, records := &sum.Values[history.LagSeconds], &sum.Values[history.LagRecords]
-	*seconds, *records = history.Unknown, history.Unknown
+func lagSamples(of history.Subject, partitions []lag.Partition) (total history.Sample, each []history.Sample) {
+	all := sum(partitions)
+	total.Subject, total.Values[history.LagSeconds], total.Values[history.LagRecords] = of, history.Unknown, float32(all.Records)
+	if all.Age >= 0 {
+		total.Values[history.LagSeconds] = float32(all.Age.Seconds())
+	}
 	for _, p := range partitions {
-		if p.Records >= 0 {
-			*records = max(*records, 0) + float32(p.Records)
-		}
 		if p.Age >= 0 {
 			s := history.Sample{Subject: history.Subject{Name: of.Name, Topic: of.Topic, Partition: p.ID}}
 			s.Values[history.LagSeconds] = float32(p.Age.Seconds())
-			*seconds, each = max(*seconds, s.Values[history.LagSeconds]), append(each, s)
+			each = append(each, s)
 		}
 	}
-	return sum, each
+	return total, each
 }

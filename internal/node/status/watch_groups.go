@@ -21,6 +21,11 @@ const groupsShare = 0.02
 // the wait for a broker that does not respond, which must not put off the next look.
 const maxWorkPerPartition = 200 * time.Microsecond
 
+// restAfter returns the least pause after a look at so many groups and partitions, which ends now.
+func restAfter(began time.Time, size int) time.Duration {
+	return time.Duration(float64(min(time.Since(began), time.Duration(size)*maxWorkPerPartition)) / groupsShare)
+}
+
 // waitingInterval is the time between looks while a group waits for a transaction, so that the
 // problem begins and ends within seconds of the wait.
 const waitingInterval = 2 * time.Second
@@ -34,14 +39,14 @@ func (r *Reporter) WatchGroups(ctx context.Context) error {
 		began := time.Now()
 		readings, size := r.readings(ctx, delays)
 		late := readers.Look(began, readings)
-		took := min(time.Since(began), time.Duration(size)*maxWorkPerPartition)
+		rest := restAfter(began, size)
 		r.nameTransactions(ctx, late)
 		r.late.Store(&late)
 		if next = lookInterval; readers.HasWaits() {
 			next = waitingInterval
 		}
 		r.LookSoon()
-		next = max(next, time.Duration(float64(took)/groupsShare))
+		next = max(next, rest)
 	}
 	return ctx.Err()
 }

@@ -58,19 +58,30 @@ func (f *Files) load(name string, decode func([]byte) error) error {
 	return nil
 }
 
-// Save writes the files that are due: each once in each step of its span. After a failure a file
-// stays due. stopping adds the files from which the next start can derive all the rest.
+// Save writes the files that are due: each at most once in each step of its span. After a failure a
+// file stays due. stopping adds the files from which the next start can derive all the rest.
 func (f *Files) Save(now time.Time, stopping bool) error {
 	var errs []error
 	if step := Day.stepOf(now); f.Uses.takeUrgent() || step != f.usesSaved || stopping {
 		errs = append(errs, f.save(topicsFile, f.Uses.encode(), &f.usesSaved, step))
 	}
 	for span := range spanCount {
-		if step := span.stepOf(now); step != f.saved[span] || stopping && span == Hour {
-			errs = append(errs, f.save(span.String(), f.Store.encode(span), &f.saved[span], step))
+		if f.isDue(span, now) || stopping && span == Hour {
+			errs = append(errs, f.save(span.String(), f.Store.encode(span), &f.saved[span], span.stepOf(now)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// isDue reports whether the file of a span is to be written. An idle broker writes the hour only
+// along with the day, since a crash then loses little but zeros.
+func (f *Files) isDue(span Span, now time.Time) bool {
+	if span.stepOf(now) == f.saved[span] {
+		return false
+	}
+	f.Store.mu.Lock()
+	defer f.Store.mu.Unlock()
+	return span != Hour || f.Store.isBusy || Day.stepOf(now) != Day.stepOf(Hour.timeOf(f.saved[Hour]))
 }
 
 // save replaces a file, and sets saved to step if that succeeds.
@@ -100,6 +111,7 @@ type seriesRecord struct {
 func (s *Store) encode(span Span) []byte {
 	s.mu.Lock()
 	h := header{Current: s.rings[span].current, Steps: slices.Clone(s.rings[span].steps)}
+	s.isBusy = s.isBusy && span != Hour
 	var records []seriesRecord
 	for k := range kindCount {
 		if k == Partition { // they would be most of the file that is written most often

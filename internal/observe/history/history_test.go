@@ -322,3 +322,32 @@ func TestTopicUses(t *testing.T) {
 		}
 	}
 }
+
+// An idle broker writes the hour once in a step of the day, and at once when traffic begins.
+func TestIdleBrokerRarelyWrites(t *testing.T) {
+	disk, writes := vfs.NewMem(), 0
+	f := newFiles(t, disk)
+	disk.Inject(func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && strings.HasPrefix(op.Path, f.path(Hour.String())) {
+			writes++
+		}
+		return nil
+	})
+	now := Day.Start(begin)
+	pass := func(period time.Duration, written float32, want int) {
+		t.Helper()
+		writes = 0
+		for range period / Hour.Step() {
+			f.Store.Add(now, Broker, sample("", written))
+			f.Store.Add(now, Disk, sample("/data", 1, 2))
+			check(t, f.Save(now, false))
+			now = now.Add(Hour.Step())
+		}
+		if writes != want {
+			t.Errorf("%d writes in %v with %v bytes a step, want %d", writes, period, written, want)
+		}
+	}
+	pass(11*time.Minute, 0, 3)
+	pass(time.Minute, 1, 2)
+	pass(2*time.Minute, 0, 0)
+}

@@ -18,6 +18,8 @@ type Store struct {
 	mu     sync.Mutex
 	rings  [spanCount]ring
 	series [kindCount]map[Subject]*series
+	// isBusy says that there has been traffic, or a partition in trouble, since the hour was saved.
+	isBusy bool
 }
 
 // A ring says which step each place of a span holds.
@@ -63,6 +65,7 @@ func (s *Store) Add(at time.Time, k Kind, samples ...Sample) {
 	s.admitLocked(k, samples)
 	for i := range samples {
 		sample := &samples[i]
+		s.isBusy = s.isBusy || (k == Broker || k == Topic) && slices.Max(sample.Values[:]) > 0
 		to := s.series[k][sample.Subject]
 		if to == nil {
 			continue
