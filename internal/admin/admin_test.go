@@ -141,7 +141,7 @@ func TestLag(t *testing.T) {
 		ends["t"][partition] = kadm.ListedOffset{Topic: "t", Partition: partition, Offset: 100}
 	}
 	member := GroupMember{ID: "r-1", ClientID: "r", Host: "h", Assigned: map[string][]int32{"t": {1, 0}}}
-	g := GroupDetail{Partitions: groupPartitions([]GroupMember{member}, committed)}
+	g := GroupDetail{Members: []GroupMember{member}, Partitions: groupPartitions([]GroupMember{member}, committed)}
 	g.setLags(g.positions(starts, ends))
 	unknown, about := Backlog{Lag: -1}, func(n int64) Backlog { return Backlog{Lag: n, LagRecordsEstimated: true} }
 	want := []GroupPartition{

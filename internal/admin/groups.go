@@ -92,6 +92,8 @@ type GroupPartition struct {
 	Host     string      `json:"host,omitempty"`
 	Metadata string      `json:"metadata,omitempty" doc:"what was committed along with the offset"`
 	Queue    *Queue      `json:"queue,omitempty" doc:"of a share group, whose committed is its start offset: the first record that is not finished"`
+
+	Unattended bool `json:"-"` // as in a [grouplag.Lag]
 }
 
 // DescribeGroups describes groups, in the order of listed, with how far they are behind in records

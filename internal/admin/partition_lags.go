@@ -42,7 +42,7 @@ func TotalBacklog(partitions []GroupPartition) Backlog {
 
 // GroupLag returns the lag from which the partition's fields were set.
 func (p *GroupPartition) GroupLag() grouplag.Lag {
-	l := grouplag.Lag{Records: p.Lag, Age: -1, RecordsEstimated: p.LagRecordsEstimated, AgeEstimated: p.LagEstimated, Next: p.Next, End: p.End}
+	l := grouplag.Lag{Records: p.Lag, Age: -1, RecordsEstimated: p.LagRecordsEstimated, AgeEstimated: p.LagEstimated, Next: p.Next, End: p.End, Unattended: p.Unattended}
 	if p.LagSeconds != nil {
 		l.Age = secondsToDuration(*p.LagSeconds)
 	}
@@ -120,7 +120,8 @@ func (g *GroupDetail) positions(starts, ends kadm.ListedOffsets) []grouplag.Posi
 			}
 			return -1
 		}
-		positions[i] = grouplag.Position{Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, Start: offsetIn(starts), End: offsetIn(ends)}
+		positions[i] = grouplag.Position{Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, Start: offsetIn(starts), End: offsetIn(ends),
+			NoMembers: len(g.Members) == 0}
 	}
 	return positions
 }
@@ -132,7 +133,7 @@ func (g *GroupDetail) setLags(positions []grouplag.Position) {
 		if p.Queue != nil && 0 <= p.Queue.lag && p.Queue.lag < lag.Records { // the coordinator knows the finished records
 			lag = lag.OfQueue(p.Queue.lag)
 		}
-		p.Backlog, p.Next, p.End = backlogOf(lag.Total()), lag.Next, lag.End
+		p.Backlog, p.Next, p.End, p.Unattended = backlogOf(lag.Total()), lag.Next, lag.End, lag.Unattended
 		if t := lag.Txn; t != nil {
 			p.WaitsFor = &AwaitedTxn{ProducerID: t.ProducerID, OpenSeconds: t.Age.Seconds()}
 		}

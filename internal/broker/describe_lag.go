@@ -16,7 +16,7 @@ func (b *Broker) describeLag(ctx context.Context, req *protocol.DescribeLagReque
 		t := &req.Topics[i]
 		out := protocol.DescribeLagResponseTopic{Topic: t.Topic, Partitions: make([]protocol.DescribeLagResponsePartition, len(t.Partitions))}
 		for j, p := range t.Partitions {
-			backlog, err := l.backlog(t.Topic, p)
+			backlog, err := l.backlog(ctx, t.Topic, p)
 			out.Partitions[j] = protocol.DescribeLagResponsePartition{Partition: p.Partition, AgeMs: backlog.AgeMs, Estimated: backlog.AgeEstimated}
 			if err != nil {
 				out.Partitions[j].ErrorCode, out.Partitions[j].AgeMs = errcode.Of(err), -1
@@ -28,10 +28,10 @@ func (b *Broker) describeLag(ctx context.Context, req *protocol.DescribeLagReque
 	return resp
 }
 
-func (l *lookup) backlog(topic string, p protocol.DescribeLagRequestPartition) (protocol.Backlog, error) {
+func (l *lookup) backlog(ctx context.Context, topic string, p protocol.DescribeLagRequestPartition) (protocol.Backlog, error) {
 	part, err := l.describable(topic, p.Partition)
 	if err != nil {
 		return protocol.Backlog{}, err
 	}
-	return part.Backlog(p.Offset, false)
+	return part.Backlog(ctx, p.Offset, false)
 }

@@ -270,7 +270,7 @@ func headline(g *admin.GroupDetail) string {
 
 // tooFarBehind returns a conditionError if a group exceeds --max-lag or --max-behind, or if its lag
 // is not known: then it may exceed them. A quiet partition may never get a committed offset, so one
-// without counts only if the group has committed none at all.
+// without counts only if it has records, and the group has no members or no offset at all.
 func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 	for _, g := range details {
 		if f.maxLag >= 0 && g.Lag > f.maxLag {
@@ -287,7 +287,7 @@ func tooFarBehind(details []admin.GroupDetail, f describeFlags) error {
 		}
 		for _, p := range g.Partitions {
 			if p.Committed == grouplag.NoCommit && p.End >= 0 {
-				if g.Lag < 0 && p.End > 0 {
+				if p.Unattended || g.Lag < 0 && p.End > 0 {
 					return &conditionError{fmt.Sprintf("the lag of group %s is unknown: it has committed no offset for %s-%d", g.Name, p.Topic, p.Partition)}
 				}
 			} else if p.Lag < 0 || f.maxBehind >= 0 && p.LagSeconds == nil {

@@ -47,8 +47,8 @@ func groupPage(t *testing.T, b *ottla.Broker, group string) (page pages.GroupDet
 }
 
 // TestLagIsWhatCanBeRead, in the command, the metrics and the console alike: neither a marker, nor
-// an aborted or deleted record, nor a partition without a commit counts. An open transaction is
-// named.
+// an aborted or deleted record, nor a partition without a commit counts. While that partition has
+// records, the stopped group's lag is unknown. An open transaction is named.
 func TestLagIsWhatCanBeRead(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -74,6 +74,14 @@ func TestLagIsWhatCanBeRead(t *testing.T) {
 	command(t, b.Addr(), "", "group", "seek", "g", "t:0,1", "--to-offset", "1", "--yes")
 	command(t, b.Addr(), "", "topic", "trim", "t", "-p", "1", "--all", "--yes")
 	testnode.Await(t, "the abort marker", func() bool { return describe(t, b.Addr()).Partitions[0].End == 4 })
+
+	if metrics := scrape(t, b.ConsoleURL()); describe(t, b.Addr()).Lag != -1 || strings.Contains(metrics, `ottla_group_lag_records{group="g"`) {
+		t.Errorf("the lag is %d, and the metrics are %s", describe(t, b.Addr()).Lag, metrics)
+	}
+	testnode.Await(t, "the page", func() bool {
+		return strings.Contains(groupPage(t, b, "g").Answer.Text, "no offset in 1 of 3 partitions")
+	})
+	command(t, b.Addr(), "", "topic", "trim", "t", "-p", "2", "--all", "--yes")
 
 	command(t, b.Addr(), "", "group", "describe", "g", "--max-lag", "0", "--max-behind", "0s")
 	if metrics := scrape(t, b.ConsoleURL()); !strings.Contains(metrics, `ottla_group_lag_records{group="g",topic="t"} 0`+"\n") ||

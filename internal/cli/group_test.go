@@ -28,6 +28,8 @@ func TestTooFarBehind(t *testing.T) {
 	seconds := 3.0
 	known := admin.GroupPartition{Topic: "t", Backlog: admin.Backlog{Lag: 5, LagSeconds: &seconds}}
 	uncommitted := admin.GroupPartition{Topic: "t", Partition: 1, Committed: -1, End: 100, Backlog: admin.Backlog{Lag: -1}}
+	unattended := uncommitted
+	unattended.Unattended = true
 	for _, test := range []struct {
 		group admin.GroupDetail
 		flags describeFlags
@@ -40,6 +42,7 @@ func TestTooFarBehind(t *testing.T) {
 		{admin.GroupDetail{Backlog: admin.Backlog{Lag: 5}, Partitions: []admin.GroupPartition{{Topic: "t", Backlog: admin.Backlog{Lag: 5}}}}, describeFlags{maxLag: 5, maxBehind: time.Second}, true},
 		{admin.GroupDetail{Backlog: admin.Backlog{Lag: -1}}, describeFlags{maxLag: 0, maxBehind: -1}, true},
 		{admin.GroupDetail{Backlog: known.Backlog, Partitions: []admin.GroupPartition{known, uncommitted}}, describeFlags{maxLag: 5, maxBehind: time.Minute}, false},
+		{admin.GroupDetail{Backlog: known.Backlog, Partitions: []admin.GroupPartition{known, unattended}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
 		{admin.GroupDetail{Backlog: uncommitted.Backlog, Partitions: []admin.GroupPartition{uncommitted}}, describeFlags{maxLag: 5, maxBehind: -1}, true},
 		{admin.GroupDetail{Backlog: admin.Backlog{Lag: -1}}, describeFlags{maxLag: -1, maxBehind: -1}, false},
 	} {

@@ -18,7 +18,7 @@ type age struct {
 
 func (f *fixture) hasAge(p *Partition, offset int64, want age) {
 	f.t.Helper()
-	b, err := p.Backlog(offset, true)
+	b, err := p.Backlog(f.t.Context(), offset, true)
 	f.ok(err)
 	if got := (age{time.Duration(b.AgeMs) * time.Millisecond, b.AgeEstimated}); got != want {
 		f.t.Errorf("the oldest record from %d on has age %+v, want %+v", offset, got, want)

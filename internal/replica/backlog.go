@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"time"
 
 	"ottla/internal/protocol"
@@ -9,8 +10,9 @@ import (
 
 // Backlog returns what a consumer can still read from an offset on, or from the log start offset if
 // that is higher. A follower responds only if anyReplica is set. The errors say that the replica
-// does not serve; where only its records cannot be read, the result is an estimate.
-func (p *Partition) Backlog(offset int64, anyReplica bool) (protocol.Backlog, error) {
+// does not serve; where only its records cannot be read, the result is an estimate. It reads no
+// disk after ctx has ended, and waits for one no longer than countTimeout.
+func (p *Partition) Backlog(ctx context.Context, offset int64, anyReplica bool) (protocol.Backlog, error) {
 	v, err := p.serve(-1, !anyReplica)
 	if err != nil {
 		return protocol.Backlog{}, err
@@ -23,8 +25,10 @@ func (p *Partition) Backlog(offset int64, anyReplica bool) (protocol.Backlog, er
 	counted := storage.Backlog{First: from, Timestamp: -1, Records: end - from}
 	age, remembered := p.ageOf(from)
 	if !remembered || !v.log.IsDenseFrom(from) {
-		counted = countBacklog(v.log, from, end)
+		var wasRead bool
+		counted, wasRead = p.dir.Load().countBacklog(ctx, v.log, from, end)
 		age, remembered = p.ageOf(counted.First)
+		remembered = remembered && wasRead // otherwise the age may be that of a marker
 	}
 	b := protocol.Backlog{First: counted.First, End: end, Records: counted.Records, RecordsEstimated: counted.Estimated}
 	switch {
@@ -55,17 +59,50 @@ func (p *Partition) ageOf(offset int64) (age time.Duration, remembered bool) {
 
 // countBacklog is [storage.Log.Backlog], except that it counts each offset as a record where it
 // cannot read the headers. It does not read remote storage: the timestamp is then that of the first
-// local record.
-func countBacklog(log *storage.Log, from, to int64) storage.Backlog {
+// local record. wasRead is false if it has read no header.
+func (d *directory) countBacklog(ctx context.Context, log *storage.Log, from, to int64) (_ storage.Backlog, wasRead bool) {
 	local := min(max(from, log.LocalStart()), to)
-	b, err := log.Backlog(local, to)
-	if err != nil {
-		return storage.Backlog{First: from, Timestamp: -1, Records: to - from, Estimated: true}
+	b, wasRead := d.readBacklog(ctx, log, local, to)
+	if !wasRead {
+		return storage.Backlog{First: from, Timestamp: -1, Records: to - from, Estimated: true}, false
 	}
 	if local > from {
 		b.First, b.Records, b.Estimated = from, b.Records+local-from, true
 	}
-	return b
+	return b, true
+}
+
+// countTimeout is how long the count of a backlog waits for the disk.
+const countTimeout = 250 * time.Millisecond
+
+// readBacklog calls [storage.Log.Backlog] on another goroutine, since a read cannot be interrupted.
+// While such a call is overdue, no other begins in the directory. So a stalled disk delays a caller
+// once, however many partitions it has, and the goroutines do not pile up.
+func (d *directory) readBacklog(ctx context.Context, log *storage.Log, from, to int64) (_ storage.Backlog, ok bool) {
+	if ctx.Err() != nil || d.overdueCounts.Load() > 0 {
+		return storage.Backlog{}, false
+	}
+	var (
+		b   storage.Backlog
+		err error
+	)
+	done, timeout := make(chan struct{}), time.NewTimer(countTimeout)
+	defer timeout.Stop()
+	go func() {
+		defer close(done)
+		b, err = log.Backlog(from, to)
+	}()
+	select {
+	case <-done:
+		return b, err == nil
+	case <-timeout.C:
+		d.overdueCounts.Add(1)
+		go func() {
+			<-done
+			d.overdueCounts.Add(-1)
+		}()
+		return storage.Backlog{}, false
+	}
 }
 
 // producerOfTxnAt returns the producer of the oldest transaction that is open at an offset, or -1.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +18,7 @@ func (f *fixture) appendMarker(p *Partition, producer int64, commit bool) {
 func (f *fixture) hasBacklog(p *Partition, offset int64, want protocol.Backlog) {
 	f.t.Helper()
 	synctest.Wait()
-	got, err := p.Backlog(offset, false)
+	got, err := p.Backlog(f.t.Context(), offset, false)
 	f.ok(err)
 	if got.AgeMs, got.AgeEstimated, want.End = 0, false, p.HighWatermark(); got != want {
 		f.t.Errorf("from %d on: %+v, want %+v", offset, got, want)
@@ -83,6 +84,39 @@ func TestLongBacklog(t *testing.T) {
 			f.append(p, "plain")
 		}
 		f.hasBacklog(p, 1901, protocol.Backlog{First: 1901, Records: 600})
+		f.close(false)
+	})
+}
+
+// TestBacklogOnStalledDisk: only the first count waits, and briefly. Until the disk responds, and
+// for a caller that is out of time, the backlog is an estimate without an age.
+func TestBacklogOnStalledDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys, resume := vfs.NewMem(), make(chan struct{})
+		f := newFixture(t, fsys, nil, "/d")
+		p := f.lead([]int32{1}, []int32{1})
+		f.appendBatch(p, transactional(7, 0, "0"))
+		f.appendMarker(p, 7, true)
+		time.Sleep(time.Minute)
+		isEstimated := func(ctx context.Context, after time.Duration) {
+			t.Helper()
+			began := time.Now()
+			got, err := p.Backlog(ctx, 0, false)
+			if want := (protocol.Backlog{End: 2, Records: 2, RecordsEstimated: true, AgeMs: -1}); err != nil || got != want || time.Since(began) != after {
+				t.Errorf("after %v: %+v, %v", time.Since(began), got, err)
+			}
+		}
+		fsys.Inject(func(vfs.Op) error {
+			<-resume
+			return nil
+		})
+		isEstimated(t.Context(), countTimeout)
+		isEstimated(t.Context(), 0)
+		close(resume)
+		f.hasBacklog(p, 0, protocol.Backlog{Records: 1})
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		isEstimated(ended, 0)
 		f.close(false)
 	})
 }

@@ -24,6 +24,8 @@ type directory struct {
 	stalled atomic.Bool           // see SetStalled
 	count   atomic.Int32          // replicas placed here
 	settled atomic.Int64          // how often a replica here has become ready
+	// overdueCounts are the calls of readBacklog that have timed out, and still wait for the disk.
+	overdueCounts atomic.Int32
 	// interrupted are the moves to here that the last process did not end, as of the start.
 	interrupted map[topicpartition.ByName]string
 	incoming    map[topicpartition.ByID]bool // as of the start, see incoming.go

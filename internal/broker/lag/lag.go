@@ -5,8 +5,10 @@ package lag
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,11 +45,17 @@ type Partition struct {
 // forLags is the purpose of connections on which coordinators ask how far groups are.
 const forLags = "lags"
 
+// countingTime is how long a call of [Meter.Groups] reads this broker's disks. It estimates the
+// remaining lags, so that there is time left to ask the other brokers.
+const countingTime = 500 * time.Millisecond
+
 // Groups returns how far groups have read their topics: by group, in the order of groups, and by
 // topic. A topic that is gone is left out. What this broker has a replica of, it knows by itself.
 // It asks the leaders of the other partitions, for all groups together. What they have not answered
 // when ctx ends is unknown.
 func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []map[string][]Partition {
+	counting, cancel := context.WithTimeout(ctx, countingTime)
+	defer cancel()
 	img, elsewhere := m.view.Image(), map[int32][]remoteLag{}
 	out := make([]map[string][]Partition, len(groups))
 	for i, g := range groups {
@@ -59,11 +67,12 @@ func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []
 			}
 			lags := make([]Partition, 0, topic.PartitionCount()) // never grows: others point into it
 			for id, p := range topic.Partitions() {
-				at := grouplag.Position{Topic: name, Partition: id, Committed: grouplag.NoCommit, Start: -1, End: -1}
+				at := grouplag.Position{Topic: name, Partition: id, Committed: grouplag.NoCommit, Start: -1, End: -1, NoMembers: g.Members == 0}
 				if offset, committed := g.Offsets[name][id]; committed {
 					at.Committed = offset
 				}
-				isRemote := at.Committed != grouplag.NoCommit && !m.countHere(topic.ID, &at) && p.Leader != m.view.NodeID && p.Leader >= 0
+				needsLog := at.Committed != grouplag.NoCommit || at.NoMembers
+				isRemote := needsLog && !m.countHere(counting, topic.ID, &at) && p.Leader != m.view.NodeID && p.Leader >= 0
 				finished := g.Finished[name][id]
 				if lags = append(lags, partitionAt(&at, finished)); isRemote {
 					elsewhere[p.Leader] = append(elsewhere[p.Leader], remoteLag{at, finished, &lags[len(lags)-1]})
@@ -81,13 +90,20 @@ func (m *Meter) Groups(ctx context.Context, groups []coordinator.GroupStatus) []
 }
 
 // countHere sets the backlog of a position from this broker's replica, and reports whether one
-// serves.
-func (m *Meter) countHere(topic uuid.UUID, at *grouplag.Position) bool {
+// serves. Without a committed offset it only sets the range of the log.
+func (m *Meter) countHere(ctx context.Context, topic uuid.UUID, at *grouplag.Position) bool {
 	part, err := m.replicas.Get(topic, at.Partition)
 	if err != nil {
 		return false
 	}
-	backlog, err := part.Backlog(at.Committed, true)
+	if at.Committed == grouplag.NoCommit {
+		none, err := part.Backlog(ctx, math.MaxInt64, true) // it reads no disk, and fails unless the replica serves
+		if err == nil {
+			at.Start, at.End = part.LogStartOffset(), none.End
+		}
+		return err == nil
+	}
+	backlog, err := part.Backlog(ctx, at.Committed, true)
 	if err == nil {
 		at.Backlog = &backlog
 	}

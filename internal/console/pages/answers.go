@@ -118,7 +118,7 @@ func brokersThat(lack map[int32]bool) string {
 // aboutGroups is told if there may be more groups, of brokers that do not answer.
 func aboutGroups(groups []Group, missing bool) Answer {
 	var behind, trailing []string
-	unknown := 0
+	unknown, uncommitted := 0, 0
 	for _, g := range groups {
 		switch {
 		case g.Behind || g.Trend == Growing:
@@ -126,7 +126,11 @@ func aboutGroups(groups []Group, missing bool) Answer {
 		case g.LagSeconds != nil && !isCurrent(g.LagSeconds) && g.Trend != Steady:
 			trailing = append(trailing, g.Name+" "+lagInWords(g.Backlog, g.Trend))
 		}
-		if g.LagSeconds == nil && g.Lag != 0 && g.hasCommits {
+		switch {
+		case g.LagSeconds != nil || g.Lag == 0 || len(g.Topics) == 0:
+		case g.Lag < 0 && g.lacksOnlyCommits:
+			uncommitted++
+		default:
 			unknown++
 		}
 	}
@@ -141,6 +145,8 @@ func aboutGroups(groups []Group, missing bool) Answer {
 		return Answer{health.Warning, fmt.Sprintf("It is unknown how far %s %s behind.", humanize.Plural(unknown, "group"), humanize.Word(unknown, "is", "are"))}
 	case len(trailing) > 0:
 		return Answer{Text: list(trailing) + "."}
+	case uncommitted > 0:
+		return Answer{Text: fmt.Sprintf("No group is known to be behind. The lag of %s is unknown, since offsets were not committed.", humanize.Plural(uncommitted, "group"))}
 	}
 	return Answer{Text: "All groups keep up."}
 }
@@ -163,11 +169,14 @@ func lagInWords(b admin.Backlog, trend Trend) string {
 }
 
 func aboutGroup(g admin.GroupDetail, stuck []health.Stuck, trend Trend) Answer {
-	late, unknown, waitsLong := 0, 0, false
+	late, unknown, unattended, waitsLong := 0, 0, 0, false
 	for _, p := range g.Partitions {
 		waitsLong = waitsLong || p.WaitsFor != nil && p.WaitsFor.OpenSeconds >= health.WaitsAfter.Seconds()
 		if isBehind(p.LagSeconds) {
 			late++
+		}
+		if p.Unattended {
+			unattended++
 		}
 		if p.Lag < 0 && (p.Committed != grouplag.NoCommit || p.End < 0) { // a quiet partition may never get a commit
 			unknown++
@@ -184,6 +193,9 @@ func aboutGroup(g admin.GroupDetail, stuck []health.Stuck, trend Trend) Answer {
 		return Answer{Text: "The group reads nothing yet."}
 	case g.Lag == 0 && unknown == 0:
 		return Answer{Text: "The group has no lag."}
+	case g.Lag < 0 && unknown == 0 && unattended > 0:
+		return Answer{Text: fmt.Sprintf("The group's lag is unknown: it has no members, and no offset in %d of %s, where there are records.",
+			unattended, humanize.Plural(len(g.Partitions), "partition"))}
 	case g.Lag < 0 && unknown == 0:
 		return Answer{Text: "The group has committed no offset yet, so its lag is unknown."}
 	case g.LagSeconds == nil:

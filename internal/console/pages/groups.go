@@ -31,7 +31,7 @@ type Group struct {
 	Trend   Trend     `json:"trend" doc:"of the group's lag: growing, steady or shrinking; empty if unknown"`
 	History []float32 `json:"history" doc:"lag_seconds over the last hour, -1 where unknown; see history for the times"`
 
-	hasCommits bool
+	lacksOnlyCommits bool // the lag is known in each partition that has a committed offset
 }
 
 // Groups lists the groups that the visitor may describe.
@@ -48,7 +48,7 @@ func (p *Pages) Groups(ctx context.Context) (Groups, error) {
 		g, history := p.visibleGroup(whole)
 		page.Groups = append(page.Groups, Group{Group: admin.Group{Name: g.Name, Type: g.Type, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator},
 			Topics: topicsOf(&g), Members: len(g.Members), Backlog: g.Backlog, Behind: isBehind(g.LagSeconds), Trend: p.trend(&whole), History: history,
-			hasCommits: slices.ContainsFunc(g.Partitions, func(p admin.GroupPartition) bool { return p.Committed != grouplag.NoCommit })})
+			lacksOnlyCommits: !slices.ContainsFunc(g.Partitions, func(p admin.GroupPartition) bool { return p.Committed != grouplag.NoCommit && p.Lag < 0 })})
 	}
 	slices.SortStableFunc(page.Groups, func(a, b Group) int { return -cmp.Compare(seconds(a.LagSeconds), seconds(b.LagSeconds)) })
 	page.Answer = aboutGroups(page.Groups, all.missing)

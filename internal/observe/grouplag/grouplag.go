@@ -30,6 +30,8 @@ type Position struct {
 	// Backlog is what a replica has counted from Committed on. It is nil if none has, and then the
 	// lag is an estimate by offsets.
 	Backlog *protocol.Backlog
+	// NoMembers says that the group has none.
+	NoMembers bool
 }
 
 // A Lag is what a group can still read in a partition.
@@ -45,6 +47,9 @@ type Lag struct {
 	// Txn is the open transaction that begins at Next, or nil. With read_committed, the group
 	// cannot continue before it ends.
 	Txn *OpenTxn
+	// Unattended says that the partition may have records, and the group has neither a committed
+	// offset in it nor a member that would read it. Such a group is not known to have caught up.
+	Unattended bool
 }
 
 // An OpenTxn is a transaction for which a group waits.
@@ -72,7 +77,10 @@ const briefTxn = time.Second
 func (p *Position) Lag() Lag {
 	b := p.Backlog
 	switch {
-	case p.Committed == NoCommit, b == nil && (p.Start < 0 || p.End < 0):
+	case p.Committed == NoCommit:
+		isEmpty := p.End >= 0 && p.Start >= p.End
+		return Lag{Records: -1, Age: -1, Next: -1, End: p.End, Unattended: p.NoMembers && !isEmpty}
+	case b == nil && (p.Start < 0 || p.End < 0):
 		return Lag{Records: -1, Age: -1, Next: -1, End: p.End}
 	case b == nil:
 		b = &protocol.Backlog{First: p.from(), End: p.End, Records: p.End - p.from(), RecordsEstimated: true, AgeMs: -1}
@@ -115,12 +123,14 @@ func (l Lag) OfQueue(unfinished int64) Lag {
 }
 
 // A Total is the lag in several partitions: the sum of the known records, and the largest known
-// age. It begins as [NoTotal].
+// age. It begins as [NoTotal]. With an unattended partition the sum is only a lower bound: it is an
+// estimate, or unknown where it would be 0.
 type Total struct {
 	Records                        int64         // -1 if none is known
 	Age                            time.Duration // -1 if that of no unread record is known
 	RecordsEstimated, AgeEstimated bool
 	isUntimed                      bool // some unread records have no known age
+	isUnattended                   bool
 }
 
 // NoTotal returns the total of no partitions.
@@ -128,13 +138,18 @@ func NoTotal() Total { return Total{Records: -1, Age: -1} }
 
 // Total returns the total of this partition alone.
 func (l Lag) Total() Total {
-	return Total{l.Records, l.Age, l.RecordsEstimated, l.AgeEstimated, l.Records > 0 && l.Age < 0}
+	return Total{l.Records, l.Age, l.RecordsEstimated, l.AgeEstimated, l.Records > 0 && l.Age < 0 || l.Unattended, l.Unattended}
 }
 
 // Add adds more partitions.
 func (t *Total) Add(more Total) {
 	if more.Records >= 0 {
 		t.Records, t.RecordsEstimated = max(t.Records, 0)+more.Records, t.RecordsEstimated || more.RecordsEstimated
+	}
+	if t.isUnattended = t.isUnattended || more.isUnattended; t.isUnattended {
+		if t.RecordsEstimated = t.Records > 0; t.Records == 0 {
+			t.Records = -1
+		}
 	}
 	if more.Age > t.Age {
 		t.Age, t.AgeEstimated = more.Age, more.AgeEstimated

@@ -196,6 +196,9 @@ func (r *Readers) HasWaits() bool {
 
 // stuck returns nil unless a group has stood there for long, or is behind there and stands.
 func (p place) stuck(now time.Time, is stay) *Stuck {
+	if l := is.lag; l.RecordsEstimated && l.Records == 1 && l.Age < 0 { // no broker has read that offset, and it may be a marker
+		return nil
+	}
 	if stood := now.Sub(is.since); is.lag.Txn != nil || stood < StuckAfter && (is.lag.Age <= BehindAfter || stood < standsAfter) {
 		return nil
 	}

@@ -82,3 +82,16 @@ func TestSuggestedCommandQuotesTheGroup(t *testing.T) {
 		}
 	}
 }
+
+// One offset that no broker could read may be a marker, so a group before it is not stuck.
+func TestUnreadOffsetMayBeAMarker(t *testing.T) {
+	for records, want := range map[int64]int{1: 0, 2: 1} {
+		var r Readers
+		begin := time.Unix(1_800_000_000, 0)
+		readings := slices.Values([]Reading{{Group: "g", Topic: "t", Lag: grouplag.Lag{Records: records, RecordsEstimated: true, Age: -1}}})
+		r.Look(begin, readings)
+		if late := r.Look(begin.Add(StuckAfter), readings); len(late) != want {
+			t.Errorf("before %d offsets: %+v", records, late)
+		}
+	}
+}

@@ -67,5 +67,5 @@ func (w *Wait) explain(p *Problem) {
 		check = fmt.Sprintf("`%s` shows when it times out.", quote.Command("ottla txn describe", "", w.TransactionalID))
 	}
 	p.Means = fmt.Sprintf("With read_committed it cannot read past offset %d in partition %d of %s until %s is committed or aborted. "+
-		"The cause is at that producer, not in the group. %s", w.Offset, w.Partition, w.Topic, grouplag.TxnName(w.TransactionalID, w.ProducerID), check)
+		"The cause is then at that producer, not in the group. With read_uncommitted, its own consumers have stopped there. %s", w.Offset, w.Partition, w.Topic, grouplag.TxnName(w.TransactionalID, w.ProducerID), check)
 }
