@@ -348,6 +348,7 @@ function more() { // go on with a search that has reached its limit
   job.limit = job.found + pageSize; job.done = false;
   listen(job);
 }
+Object.assign(acts, { stop, release, more });
 document.addEventListener('submit', e => {
   if (e.target.dataset.do !== 'query') return;
   e.preventDefault();
