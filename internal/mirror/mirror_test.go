@@ -184,6 +184,22 @@ func TestSourceDeletesRecords(t *testing.T) {
 	})
 }
 
+// A copy with a retention of its own does not follow its source's log start.
+func TestOwnRetentionKeepsDeletedRecords(t *testing.T) {
+	inBubble(t, func(a, b *cluster) {
+		t := a.t
+		a.createTopic("t", 1)
+		a.write("t", 0, "a", "b", "c")
+		must(t, b.mirrors.Create(t.Context(), protocol.MirrorSpec{
+			Name: "m", Source: "a:9092", Topics: "t", Settings: true, TopicConfig: []protocol.Setting{{Key: "retention.ms", Value: "-1"}},
+		}, false))
+		b.awaitCopy(a, "t")
+		a.trim("t", 2)
+		awaitSync()
+		b.expect("t", 0, "0:a 1:b 2:c")
+	})
+}
+
 func TestSourceRecreatesTopic(t *testing.T) {
 	inBubble(t, func(a, b *cluster) {
 		t := a.t

@@ -165,6 +165,30 @@ func TestSchemaRegistrySurvivesPowerCut(t *testing.T) {
 	})
 }
 
+// A power failure could give the id of an unsynced schema to another. So the registry neither
+// acknowledges nor serves it.
+func TestSchemaRegistryWaitsForTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := testnode.NewDisk(t)
+		r := startRegistry(t, disk, nil)
+		defer testnode.MustClose(t, r.Node)
+		r.expect("POST /subjects/a-value/versions", avroBody("A"), `"id":1,`)
+
+		stall, resume := context.WithCancel(t.Context())
+		defer resume()
+		disk.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && (strings.Contains(op.Path, "journal") || strings.Contains(op.Path, "_schemas")) {
+				<-stall.Done()
+			}
+			return nil
+		})
+		r.expect("POST /subjects/b-value/versions", avroBody("B"), `"error_code":500`)
+		r.expect("GET /schemas/ids/2/schema", "", `"error_code":500`)
+		resume()
+		r.expect("GET /schemas/ids/2/schema", "", `200 {"type":"record","name":"B","fields":[]}`)
+	})
+}
+
 func TestSchemaRegistryTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := testnode.NewDisk(t)

@@ -99,7 +99,7 @@ func TestNewLeaderTellsNoLowerEnd(t *testing.T) {
 		p, latest := f.ready(topicA), ListOffsetsOptions{Timestamp: LatestTimestamp, LeaderEpoch: -1}
 		f.fetchSynced(p, 1, 0)
 		if found, err := p.ListOffsets(t.Context(), latest); !errors.Is(err, ErrOffsetNotAvailable) {
-			t.Errorf("ListOffsets returns %d, %v", found.Offset, err)
+			t.Fatalf("ListOffsets returns %d, %v", found.Offset, err) // DeleteRecords would wait for ever
 		}
 		if offset, _, err := p.DeleteRecords(t.Context(), -1); !errors.Is(err, ErrOffsetNotAvailable) {
 			t.Errorf("DeleteRecords trims to %d, %v", offset, err)

@@ -43,6 +43,7 @@ func TestEncode(t *testing.T) {
 		{`{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`, `"P1M2DT0.003S"`, "\x01\x00\x00\x00\x02\x00\x00\x00\x03\x00\x00\x00", ""},
 		{`["double","long"]`, `1`, "\x02\x02", ""},
 		{`["float","double"]`, `1.0000000000000002`, "\x02\x01\x00\x00\x00\x00\x00\xf0\x3f", ""},
+		{`["float","double"]`, `1.00000000000000022`, "\x02\x01\x00\x00\x00\x00\x00\xf0\x3f", `1.0000000000000002`},
 		{`["float","double"]`, `16777217`, "\x02\x00\x00\x00\x10\x00\x00\x70\x41", ""},
 		{`["bytes","string"]`, `"abc"`, "\x02\x06abc", ""},
 		{`"double"`, `"NaN"`, "\x00\x00\x00\x00\x00\x00\xf8\x7f", ""},
