@@ -15,8 +15,9 @@ import (
 const useLag = 75 * time.Second
 
 // useTopic writes a batch to a "topic". If there was no fault meanwhile, the leader's charts must
-// have it at once. If there is none "for" useLag afterwards either, then in the end the topic must
-// not pass for unused, whatever faults follow.
+// have it at once. If there is none "for" useLag afterwards either, then the topic must not pass
+// for unused "after" some more time, whatever faults follow. That check cannot wait for the audit,
+// which writes to each topic.
 func useTopic(r *run, s step) {
 	p, name := r.newProducer(s), s.text("topic")
 	defer p.close()
@@ -32,16 +33,15 @@ func useTopic(r *run, s step) {
 	if !r.sleep(s.duration("for")) || s.duration("for") < useLag || r.calmFor() < time.Since(began) {
 		return
 	}
-	r.leaveForRest(func() {
-		reader := r.newClient()
-		defer reader.close()
-		_ = reader.retry("read the use of "+name, func() error {
-			use, blind, err := useOf(reader, name)
-			if ms := began.UnixMilli(); err == nil && use.Written < ms && max(use.Since, blind) <= ms && !r.history.isDeleted(to) {
-				r.fail("charts", "topic %s was written at %d, and has the use %+v", name, ms, use)
-			}
-			return err
-		})
+	if !r.sleep(s.duration("after")) {
+		return
+	}
+	_ = p.retry("read the use of "+name, func() error {
+		use, blind, err := useOf(p.client, name)
+		if ms := began.UnixMilli(); err == nil && use.Written < ms && max(use.Since, blind) <= ms && !r.history.isDeleted(to) {
+			r.fail("charts", "topic %s was written at %d, and has the use %+v", name, ms, use)
+		}
+		return err
 	})
 }
 

@@ -47,8 +47,11 @@ func (sc *switchCommand) runOnce(do func(ctx context.Context, connect func(*run)
 	defer kill()
 	var sent atomic.Int64
 	tap := func(key kmsg.Key) error {
-		if key != kmsg.ApiVersions && key != kmsg.Metadata && sent.Add(1) == int64(sc.step.int("quit")) && !sc.quit.Swap(true) {
-			kill()
+		if key != kmsg.ApiVersions && key != kmsg.Metadata {
+			due := sent.Add(1) == int64(sc.step.int("quit")) || sc.step.bool("abandon") && sc.asked.Load()
+			if due && !sc.quit.Swap(true) {
+				kill()
+			}
 		}
 		if ctx.Err() != nil {
 			return net.ErrClosed
@@ -311,7 +314,8 @@ func (m *mirror) deleteIfAsked(c *client, s step) {
 }
 
 // reverse runs `ottla mirror reverse`, so that this cluster follows the one that it was mirrored
-// to, "from". It leaves it at that if the topics here cannot follow.
+// to, "from". It leaves it at that if the topics here cannot follow. With "abandon" the command is
+// killed once, before the request that follows the one for the truncation.
 func reverse(r *run, s step) {
 	source := r.runOf(s.text("from"))
 	old := get(r.history, func() *mirror { return source.mirror })
