@@ -115,8 +115,9 @@ var mutants = []mutant{
 	},
 	{
 		name: "a new leader says at once where the log ends (KIP-207)", file: "internal/replica/list_offsets.go",
-		old: "v.epochStart > p.HighWatermark()",
-		new: "v.epochStart < 0",
+		old:  "v.epochStart > p.HighWatermark()",
+		new:  "v.epochStart < 0",
+		test: "TestNewLeaderTellsNoLowerEnd",
 	},
 	{
 		name: "a broker that may have lost records stays eligible to lead (KIP-966)", file: "internal/controller/broker_registration.go",
@@ -305,9 +306,10 @@ var mutants = []mutant{
 		new: "b.rack >= 0",
 	},
 	{
-		name: "a new follower takes what only the object store has for deleted", file: "internal/replica/following.go", tests: "test/sim",
-		old: "EarliestTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
-		new: "EarliestLocalTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
+		name: "a new follower takes what only the object store has for deleted", file: "internal/replica/following.go",
+		old:  "EarliestTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
+		new:  "EarliestLocalTimestamp)\n\tif err != nil {\n\t\treturn err\n\t}\n\treturn g.follower.realign",
+		test: "TestFollowsALogThatBeginsWithinABatch",
 	},
 	{
 		name: "a sealed, copied segment leaves a full disk before its flush has ended", file: "internal/storage/retain.go", tests: "internal/storage",
@@ -390,9 +392,10 @@ var mutants = []mutant{
 		new: "topic, own, ask); err != nil && false {",
 	},
 	{
-		name: "the registry replays records that are not durable", file: "internal/broker/hosting/schemas_log.go",
-		old: "r, err := part.Read(o)",
-		new: "o.Isolation = replica.ReadReplica; r, err := part.Read(o); r.HighWatermark = f.End",
+		name: "the registry replays records that are not durable", file: "internal/broker/hosting/schemas_log.go", tests: "internal/node",
+		old:  "r, err := part.Read(o)",
+		new:  "o.Isolation = replica.ReadReplica; r, err := part.Read(o); r.HighWatermark = f.End",
+		test: "TestSchemaRegistryWaitsForTheDisk",
 	},
 	{
 		name: "a corrupt checkpoint passes for verified", file: "internal/storage/guarded.go",

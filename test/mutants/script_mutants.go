@@ -160,7 +160,7 @@ var scriptMutants = []mutant{
 	{
 		name: "the controller reads settings as they are spelled", file: "internal/controller/turn.go",
 		old:    "if v, err := k.Canonical(text); err == nil {\n",
-		new:    "if v, err := k.Canonical(text); err == nil {\n\t\t\t\tif true {\n\t\t\t\t\treturn text\n\t\t\t\t}\n",
+		new:    "if v, err := k.Canonical(text); err == nil {\n\t\t\t\tif true {\n\t\t\t\t\treturn text, true\n\t\t\t\t}\n",
 		script: "padded-min-isr.txt",
 	},
 	{
@@ -302,8 +302,8 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "a union rounds a whole number", file: "internal/schema/avro/encode.go",
-		old:    "stored != exact {",
-		new:    "stored != exact && false {",
+		old:    "if exact && !competes || wanted != fitOf(branch, v, f) {",
+		new:    "if best != nil || wanted != natural {",
 		script: "schema-data.txt",
 	},
 	{
@@ -428,9 +428,9 @@ var scriptMutants = []mutant{
 	},
 	{
 		name: "an unsynced log takes part in a leader recovery", file: "internal/replica/leader_recovery.go",
-		old:    "case ready && p.mustSyncToReport(log, target):",
-		new:    "case false:",
-		script: "unsynced-outsider.txt",
+		old:  "case ready && p.mustSyncToReport(log, target):",
+		new:  "case false:",
+		test: "TestUnsyncedLogIsNotReported",
 	},
 	{
 		name: "a doubted batch counts for the epoch before it", file: "internal/replica/leader_recovery.go",
