@@ -115,7 +115,7 @@ func TestOddNames(t *testing.T) {
 		page := waitUntil("page of "+group, `document.querySelector('h1').textContent === '`+group+`' && $('main').textContent.includes('Committed')`)
 		do(t, ctx, wideScreen, chromedp.Navigate(url+"/groups"), loaded, tabTo(group), enter, page, chromedp.Reload(), page)
 	}
-	do(t, ctx, tabTo("Delete"), enter, waitFor("Permanently deletes"), fill("name", ".."), tabTo("Delete it"), enter, waitForIn("h1", "Groups"),
+	do(t, ctx, tabTo("Delete"), enter, waitFor("Deletes 1 group"), fill("name", ".."), tabTo("Delete it"), enter, waitForIn("h1", "Groups"),
 		waitUntil("the other groups", `[...document.querySelectorAll('tbody th')].map(e => e.textContent.slice(0, 4)).sort().join(' ') === ',.. . long'`))
 	for name, path := range map[string]string{"groups": "/groups", "group": "/groups/" + long, "topics": "/topics", "topic": "/topics/" + long} {
 		do(t, ctx, chromedp.Navigate(url+path), loaded)

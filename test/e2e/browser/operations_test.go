@@ -78,7 +78,7 @@ func TestBrowserReassign(t *testing.T) {
 	}
 	reassign("1", "2", "The replication factor falls from 2 to 1")
 	inspect(t, ctx, "form-reassign")
-	do(t, ctx, tabTo("Move them"), enter, waitFor("Started to move orders:1 to broker 2."), waitForIn(`table.list tr[data-key="1"]`, "Broker 2"))
+	do(t, ctx, tabTo("Move them"), enter, waitFor("Started to move orders:1 to broker 2."), waitFor("Reassignments that have ended"), waitForIn("main", "1Broker 2"))
 
 	check(t, brokers[2].Close())
 	reassign("0", "3, 2", "Broker 3 is out of service")
