@@ -43,7 +43,7 @@ type LateGroup struct {
 	Kind  Kind           // GroupWaits, GroupStuck or GroupBehind
 	Since time.Time      // it was noticed
 	Lag   grouplag.Total // in the partitions in which it is late
-	Moves bool           // it was seen to advance in one of them
+	Moves bool           // it has just advanced in one of them
 	Stuck *Stuck         // where it has stood for the longest time; nil if it stands nowhere
 	Wait  *Wait          // the longest; nil unless Kind is GroupWaits
 }
@@ -83,6 +83,19 @@ type stay struct {
 	since     time.Time
 	moved     bool      // the group has come from another record
 	waitSince time.Time // zero unless lag.Txn is set
+}
+
+// moves reports whether the group has just come to a record for which it is late.
+func (s stay) moves(now time.Time) bool {
+	return s.moved && s.lag.Txn == nil && s.lag.Age > BehindAfter && now.Sub(s.since) < standsAfter
+}
+
+// isTurnOfOthers reports whether a group may stand here only because it is slow. A consumer works
+// through the fetched records of one partition before it turns to the next. So a group that
+// advances in another partition in which it is behind may rest in this one for minutes. If one
+// record held the group up, its other partitions would stand too, or not be behind.
+func (s *Stuck) isTurnOfOthers(now time.Time, groupMoves bool) bool {
+	return groupMoves && now.Sub(s.Since) < StuckAfter
 }
 
 // Look takes in how far all groups have read that are at work, and returns the late ones, those
@@ -155,7 +168,7 @@ func (g *LateGroup) add(now time.Time, at place, is stay) {
 		return
 	}
 	g.Lag.Add(is.lag.Total())
-	g.Moves = g.Moves || is.moved
+	g.Moves = g.Moves || is.moves(now)
 	if stuck := at.stuck(now, is); stuck != nil && (g.Stuck == nil || longer(*stuck, *g.Stuck) < 0) {
 		g.Stuck = stuck
 	}
@@ -174,6 +187,9 @@ func (r *Readers) classify(now time.Time, g *LateGroup) bool {
 			g.Kind = GroupWaits
 			return true
 		}
+	}
+	if g.Stuck != nil && g.Stuck.isTurnOfOthers(now, g.Moves) {
+		g.Stuck = nil
 	}
 	if g.Kind, g.Wait = GroupBehind, nil; g.Stuck != nil && now.Sub(g.Stuck.Since) >= StuckAfter {
 		g.Kind = GroupStuck
@@ -214,15 +230,17 @@ func longer(a, b Stuck) int {
 func (r *Readers) Stuck(now time.Time, group string) []Stuck {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := []Stuck{}
+	out, moves := []Stuck{}, false
 	for at, is := range r.places {
 		if at.group != group {
 			continue
 		}
+		moves = moves || is.moves(now)
 		if s := at.stuck(now, is); s != nil {
 			out = append(out, *s)
 		}
 	}
+	out = slices.DeleteFunc(out, func(s Stuck) bool { return s.isTurnOfOthers(now, moves) })
 	slices.SortFunc(out, longer)
 	return out
 }

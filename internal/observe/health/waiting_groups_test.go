@@ -90,3 +90,25 @@ func TestMoreMembersHelpOnlyGroupsThatMove(t *testing.T) {
 		t.Errorf("when it moves: %+v", p)
 	}
 }
+
+// TestSlowGroupRestsInAPartition: a consumer that takes its partitions in turn is slow, and no
+// record is to blame. One is once the other partition stands too, or has caught up.
+func TestSlowGroupRestsInAPartition(t *testing.T) {
+	behind := grouplag.Lag{Records: 9, Age: 10 * time.Minute}
+	var r Readers
+	look := func(second int, committed int64, other grouplag.Lag) (blamed bool) {
+		now := time.Unix(1_800_000_000+int64(second), 0)
+		g := r.Look(now, slices.Values([]Reading{{"g", "t", 0, 5, behind}, {"g", "t", 1, committed, other}}))[0]
+		if (g.Stuck != nil) != (len(r.Stuck(now, "g")) > 0) {
+			t.Errorf("second %d: health has %v, and the group's page %v", second, g.Stuck, r.Stuck(now, "g"))
+		}
+		return g.Stuck != nil
+	}
+	look(0, 1, behind)
+	if look(200, 2, behind) {
+		t.Error("a record is blamed while the group works through another partition")
+	}
+	if !look(300, 2, behind) || !look(310, 3, grouplag.Lag{Records: 1, Age: time.Second}) || !look(900, 4, behind) {
+		t.Error("no record is blamed when both stand, the other has caught up, or a quarter of an hour is over")
+	}
+}
