@@ -131,7 +131,7 @@ func TestFailedDisk(t *testing.T) {
 		tryCommand(t, "x\n", "produce", "two", "-b", b.Addr(""), "--timeout", "100ms")
 	}
 	_, stdout, _ := tryCommand(t, "", "cluster", "health", "-b", b.Addr(""))
-	for _, want := range []string{"(?m)^unhealthy$", `(?m)^  critical  Log directory /b of node 1 has failed(, for \d+s)?$`, "2 partitions are offline"} {
+	for _, want := range []string{"(?m)^unhealthy$", `(?m)^  critical  Log directory /b of node 1 has failed, so 2 partitions are offline(, for \d+s)?$`} {
 		if !regexp.MustCompile(want).MatchString(stdout) {
 			t.Errorf("cluster health does not say %q:\n%s", want, stdout)
 		}

@@ -52,7 +52,7 @@ func TestHealthNamesTopicsThatAreNotCreated(t *testing.T) {
 		o := testnode.Options(t, testnode.NewDisk(t), map[string]string{
 			"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093", "offsets.topic.replication.factor": "3", "default.replication.factor": "2",
 		})
-		var log strings.Builder
+		var log logText
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		b, connect, err := testnode.StartIn(t, memnet.New(), o)
 		if err != nil {
@@ -81,9 +81,10 @@ func TestHealthNamesTopicsThatAreNotCreated(t *testing.T) {
 		}
 		expect(health.Critical)
 		synctest.Wait()
+		logged := log.take()
 		for _, want := range []string{"key=default.replication.factor", "key=offsets.topic.replication.factor", "topic=mail", "topic=__consumer_offsets"} {
-			if n := strings.Count(log.String(), want); n != 1 {
-				t.Errorf("the log has %s %d times:\n%s", want, n, &log)
+			if n := strings.Count(logged, want); n != 1 {
+				t.Errorf("the log has %s %d times:\n%s", want, n, logged)
 			}
 		}
 		time.Sleep(2 * time.Minute)

@@ -132,7 +132,7 @@ func TestOneEventForAProblem(t *testing.T) {
 		if !strings.HasSuffix(changes[0].Summary, fmt.Sprint("in place of node ", active)) {
 			t.Errorf("after the stop of node %d:\n%s", active, lines(changes))
 		}
-		if got := strings.Count(c.logged(), `summary="Broker 4 is out of service"`); got != 1 {
+		if got := strings.Count(c.logged(), `summary="Broker 4 is out of service`); got != 1 {
 			t.Errorf("the problem has %d log lines", got)
 		}
 	})
