@@ -61,10 +61,11 @@ var (
 const (
 	violationPrefix = "VIOLATION "
 	gaveUpSuffix    = ", so the run ends here" // in the trace of a run that has no audit
-	// runLimit is the real time after which a run counts as hung. A bubble's clock stands still
-	// while a goroutine spins or waits for a mutex.
-	runLimit = 3 * time.Minute
 )
+
+// runLimit is the real time after which a run counts as hung. A bubble's clock stands still
+// while a goroutine spins or waits for a mutex.
+var runLimit = 3 * time.Minute
 
 // TestSystem runs the plans of some seeds, or one script.
 func TestSystem(t *testing.T) {
