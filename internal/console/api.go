@@ -43,7 +43,7 @@ func api(node Node, cluster *pages.Source, running *streams, clusterName string)
 		"brokers":                     answer(a, (*pages.Pages).Brokers),
 		"balance":                     answer(a, (*pages.Pages).Balance),
 		"disks":                       answer(a, (*pages.Pages).Disks),
-		"usage":                       usagePage(a),
+		"usage":                       usagePage(a, (*pages.Pages).Usage),
 		"policies":                    answerToUser(a, (*pages.Pages).Policies),
 		"configs":                     answer(a, (*pages.Pages).Settings),
 		"access":                      answer(a, (*pages.Pages).Access),

@@ -32,10 +32,10 @@ func chartsOf[T any](a *asked, page func(p *pages.Pages, ctx context.Context, sp
 }
 
 // usagePage answers with the present usage, or with that of the span in the query.
-func usagePage(a *asked) http.Handler {
+func usagePage(a *asked, present func(*pages.Pages, context.Context, string) (pages.Usage, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !r.URL.Query().Has("span") {
-			answerToUser(a, (*pages.Pages).Usage).ServeHTTP(w, r)
+			answerToUser(a, present).ServeHTTP(w, r)
 			return
 		}
 		charts(a, func(p *pages.Pages, ctx context.Context, span history.Span) (pages.Usage, error) {
