@@ -36,6 +36,9 @@ const (
 	// start it takes that long to find most problems again. Those of the cluster are in the
 	// metadata, or show in the first election timeout.
 	inheritedWait, inheritedClusterWait = 30 * time.Second, 5 * time.Second
+	// connectWait is how long after its start a node may be without a controller, and record no
+	// event. An election and authentication take many round trips, which are seconds between regions.
+	connectWait = 20 * time.Second
 	// flickerGap is how long a problem that is not confirmed yet may be gone, and keep its time.
 	flickerGap = 5 * time.Second
 	// effectsWithin is how much later than the first problem of a culprit another may begin, and be
@@ -59,7 +62,7 @@ func (r *Reporter) LookSoon() {
 // Watch looks at the node's health until ctx ends. So problems and duties are dated although nobody
 // asks, and problems get their events. It waits for no disk.
 func (r *Reporter) Watch(ctx context.Context) error {
-	recorder := problemRecorder{node: r.view.NodeID, events: r.o.Events}
+	recorder := problemRecorder{node: r.view.NodeID, events: r.o.Events, started: time.Now()}
 	next := time.NewTimer(0) // soon after the start there is more to find
 	defer next.Stop()
 	for rest := time.Second; sleep.For(ctx, rest) == nil; {
@@ -112,8 +115,9 @@ func (r *Reporter) look() look {
 
 // A problemRecorder records the beginnings and ends of problems. One goroutine uses it.
 type problemRecorder struct {
-	node   int32
-	events *trail.Events
+	node    int32
+	events  *trail.Events
+	started time.Time
 	// watched has the problems that this node sees, or has to end, by id.
 	watched map[string]*watchedProblem
 }
@@ -147,7 +151,7 @@ func (p *problemRecorder) update(l look) (soon bool) {
 		isNews := !last[id].IsOpen || e.Severity == timeline.Critical && last[id].Event().Severity != timeline.Critical
 		switch {
 		case !isNews:
-		case l.at.Sub(w.seen) < confirmAfter:
+		case l.at.Sub(w.seen) < confirmAfter, e.Cause == string(health.NoController) && l.at.Sub(p.started) < connectWait:
 			soon = true
 		default:
 			// If it was open, it has become critical, or the store has evicted its beginning. With
