@@ -149,7 +149,7 @@ func TestControllerWithoutMajorityConfirmsNothing(t *testing.T) {
 		if now := broker.offset("r", -2); now != 0 {
 			t.Errorf("the log start has risen to %d", now)
 		}
-		if want := "retention and compaction wait"; strings.Count(w.log.String(), want) != 1 {
+		if want := "retention and compaction wait: the controllers"; strings.Count(w.log.String(), want) != 1 {
 			t.Errorf("the broker is to log once: %s\n%s", want, w.log.String())
 		}
 		for _, other := range w.controllers() {
