@@ -37,7 +37,8 @@ const (
 	// metadata, or show in the first election timeout.
 	inheritedWait, inheritedClusterWait = 30 * time.Second, 5 * time.Second
 	// connectWait is how long after its start a node may be without a controller, and record no
-	// event. An election and authentication take many round trips, which are seconds between regions.
+	// event. An election and authentication take many round trips, which are seconds between
+	// regions.
 	connectWait = 20 * time.Second
 	// flickerGap is how long a problem that is not confirmed yet may be gone, and keep its time.
 	flickerGap = 5 * time.Second
