@@ -47,7 +47,7 @@ func (c *Cluster) Controller(ctx context.Context) int32 {
 // activeController is like Controller, and also returns why none is known.
 func (c *Cluster) activeController(ctx context.Context) (int32, error) {
 	if c.unheard > 0 {
-		return -1, errors.New(health.NobodyLeads)
+		return -1, errors.New(health.NobodyLeads) //nolint:staticcheck // as health words it
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.wait)
 	defer cancel()

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"io/fs"
 	"log/slog"
 	"strings"
@@ -38,7 +39,7 @@ func TestNamesThatDifferInCase(t *testing.T) {
 			defer c.Conn.Close()
 			c.CreateTopic("tickets", 1)
 			c.CreateTopic("Ticket", 1)
-			if err := askToCreate(c, "Tickets"); err != want {
+			if err := askToCreate(c, "Tickets"); !errors.Is(err, want) {
 				t.Errorf("%T: %v, want %v", disk, err, want)
 			}
 		})
