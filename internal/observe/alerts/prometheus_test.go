@@ -217,6 +217,9 @@ func TestAlertsFire(t *testing.T) {
 		{"a queue has missed jobs", series{problem("queue_missed", "warning"): from5}, firing{5: "", 6: "OttlaQueueMissed"}},
 		{"a queue has failed jobs", series{problem("failed_jobs", "warning"): from5}, firing{9: "", 10: "OttlaFailedJobs"}},
 		{"a queue is held up", series{`ottla_late_groups{job="ottla",instance="a",problem="queue_held_up",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaQueueHeldUp"}},
+		{"a topic cannot be created", series{problem("topic_not_created", "critical"): from5}, firing{5: "", 6: "OttlaTopicNotCreated"}},
+		{"a group waits for a transaction", series{`ottla_late_groups{job="ottla",instance="a",problem="group_waits",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaGroupWaits"}},
+		{"a group keeps rebalancing", series{`ottla_late_groups{job="ottla",instance="a",problem="group_rebalancing",group="g"}`: "_x5 1x200"}, firing{9: "", 10: "OttlaGroupRebalancing"}},
 		{"a group is stuck", series{`ottla_late_groups{job="ottla",instance="a",problem="group_stuck",group="g"}`: "_x5 1x200"}, firing{5: "", 6: "OttlaGroupStuck"}},
 		{"a group is behind, and gets another coordinator", series{
 			`ottla_late_groups{job="ottla",instance="a",problem="group_behind",group="g"}`: "_x5 1x10 stale", `ottla_late_groups{job="ottla",instance="b",problem="group_behind",group="g"}`: "_x16 1x200",
