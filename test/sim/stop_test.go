@@ -34,7 +34,8 @@ func TestStopTogether(t *testing.T) {
 			stopping.Go(n.stop)
 		}
 		stopping.Wait()
-		if took := time.Since(began); took > 700*time.Millisecond {
+		// A hand-over may use up aloneWait and resignWait. A controlled shutdown waits for 5 s.
+		if took := time.Since(began); took > 2*time.Second {
 			t.Errorf("seed %d: to stop took %v", seed, took)
 		}
 		began = time.Now()
