@@ -8,7 +8,7 @@ const spanButtons = (spans, chosen, act) => h('div.spans', { role: 'group', 'ari
 
 // chartPaths returns the paths of the curves below a path, and of the events that a filter selects.
 function chartPaths(below, filter) {
-  const since = new Date(Math.floor((now() - spanSeconds[ui.span]) / 3600) * 36e5).toISOString(); // a path that changes is asked for anew
+  const since = new Date(Math.floor((now() - spanSeconds[ui.span]) / 3600) * 36e5).toISOString(); // a path that changes is requested again
   return [`${below}/history?span=${ui.span}`, `/events?${new URLSearchParams({ ...filter, since, limit: markedEvents })}`];
 }
 const isChartPath = path => path.includes('?span=') || path.endsWith(`&limit=${markedEvents}`);

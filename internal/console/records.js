@@ -312,7 +312,7 @@ function wholeRecord(r, j) {
       h('button', { type: 'button', 'data-do': 'copy', 'data-text': commandLine('ottla consume', `-p ${r.partition} --offset ${r.offset} -n 1`, j.name) }, 'Copy as command'),
       r.name && link(search({ key: r.name }), 'All with this key'), link(search({ partition: r.partition, offset: r.offset }), 'Link to this record'))));
 }
-// passages says which groups have passed an open record. It asks again as the page is drawn anew.
+// passages says which groups have passed an open record. It asks again when the page is redrawn.
 function passages(r, j) {
   const path = `${topicPath(j.name)}/passed?partition=${r.partition}&offset=${r.offset}`;
   if (!(performance.now() < r.askAt)) {

@@ -5,7 +5,7 @@
 //
 // The cluster is asked at most once a second, or more rarely if it is large, however many pages are
 // open, and not at all for pages while none is. Only for the groups it is asked twice a
-// minute; see [Source.Watch]. After an error the next page asks anew.
+// minute; see [Source.Watch]. After an error the next page asks again.
 //
 // A [Source] has these shared answers. [Pages] has the part of them that one visitor may see, and
 // makes changes for that visitor; see [Rights].
