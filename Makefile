@@ -31,8 +31,8 @@ slow: ## the other tests that need only Go: simulations, real processes, exhaust
 	go test -tags slow -timeout 30m $(SLOW)
 	go -C test/e2e test -tags slow ./...
 
-# Go 1.26 gives all timers of a synctest bubble one race context, and the detector crashes when two
-# threads run timers at once (golang/go#78156). It goes by happens-before, so -cpu 1 hides no race
+# The race detector can crash when two threads run the timers of one synctest bubble at once
+# (golang/go#78156). It goes by happens-before, so -cpu 1 hides no race
 # between accesses that take place. Without atexit_sleep_ms=0 each process would end a second late.
 RACE = GORACE=atexit_sleep_ms=0 go test -tags slow -race -cpu 1 $(SHORT) -timeout 1h
 CORE = $(foreach dir,storage replica quorum coordinator transport,./internal/$(dir)/...)

@@ -13,7 +13,7 @@
 # The linters in $everywhere check all code. The others report only lines that were written after
 # the commit $baseline, so the script needs the git history.
 set -euo pipefail
-version=2.12.2
+version=2.16.0
 baseline=8107e4bf
 everywhere=govet,staticcheck,unused
 standalone=deploy/tools

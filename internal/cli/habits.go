@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"strconv"
+	"math/big"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -127,8 +127,9 @@ func commandsFor(group *cobra.Command, action string) (paths []string) {
 func invalidValue(e *pflag.InvalidValueError) error {
 	flag, value := e.GetFlag(), e.GetValue()
 	why := errors.Unwrap(e).Error()
+	_, isWhole := new(big.Int).SetString(value, 0)
 	switch kind := flag.Value.Type(); {
-	case errors.Is(e, strconv.ErrRange):
+	case isWhole && strings.HasPrefix(kind, "int"):
 		why = "the number is out of range"
 	case kind == "duration":
 		why = "write a duration, such as 10s"

@@ -519,7 +519,7 @@ func (l *loop) tick() {
 const (
 	maxSleep = time.Minute // how long the loop sleeps when nothing is due
 	// leastSleep is how long it sleeps when something is due. In a synctest bubble a timer of 0
-	// fires in the goroutine that sets it. Several at once crash Go 1.26's race detector.
+	// fires in the goroutine that sets it. Several at once can crash the race detector.
 	leastSleep = time.Nanosecond
 )
 

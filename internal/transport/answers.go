@@ -272,7 +272,7 @@ func (a *answers) wakeAtLocked(t time.Time) {
 		return
 	}
 	a.mu.timerAt = t
-	d := max(time.Until(t), 1) // 0 crashes the race detector of Go 1.26 in simulations
+	d := max(time.Until(t), 1) // 0 can crash the race detector in simulations (golang/go#78156)
 	if a.mu.timer == nil {
 		a.mu.timer = time.AfterFunc(d, a.timerFired)
 	} else {

@@ -14,7 +14,7 @@ import (
 // sample is a module with the packages that the suites name. Its functions have each kind of
 // parameter that a switch must pass on.
 var sample = fstest.MapFS{
-	"go.mod": {Data: []byte("module sample\n\ngo 1.26\n")},
+	"go.mod": {Data: []byte("module sample\n\ngo 1.27\n")},
 	"calc/calc.go": {Data: []byte(`package calc
 
 const Limit = 3

@@ -29,7 +29,14 @@ func replaceHasher(file string, count int) edit {
 	return edit{"internal/runtime/maps/" + file, count, "typ.Hasher(", "replayHash(typ, "}
 }
 
-// libraryEdits apply to GOROOT/src of Go 1.26.
+// replaceInlinedHash is for the lookups of one-word keys, which do not call the type's Hasher.
+func replaceInlinedHash(file string) edit {
+	const inlined = "if memHashAESImplemented && UseAeshash {"
+	return edit{"internal/runtime/maps/" + file, 3, inlined,
+		"if k := key; true { hash = replayHash(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) } else " + inlined}
+}
+
+// libraryEdits apply to GOROOT/src of Go 1.27.
 var libraryEdits = []edit{
 	// One seeded generator serves math/rand, crypto/rand and maps. The keys of the hash functions
 	// are constant. Threads start at any time, so they must not draw from the generator.
@@ -63,9 +70,9 @@ var libraryEdits = []edit{
 		"\n//go:linkname replayHash\n//go:linkname rand\nfunc rand() uint64; "+
 			"func replayHash(*abi.MapType, unsafe.Pointer, uintptr) uintptr"),
 	replaceHasher("map.go", 5),
-	replaceHasher("runtime.go", 3),
-	replaceHasher("runtime_fast32.go", 4),
-	replaceHasher("runtime_fast64.go", 4),
+	replaceHasher("runtime.go", 2),
+	replaceInlinedHash("runtime_fast32.go"),
+	replaceInlinedHash("runtime_fast64.go"),
 	replaceHasher("table.go", 4),
 }
 
@@ -83,7 +90,7 @@ func newOverlay(goroot, module string) (overlay, error) {
 	library := filepath.Join(goroot, "src")
 	o := overlay{filepath.Join(library, "runtime", "replay.go"): runtimeAddition}
 	if err := o.apply(library, libraryEdits); err != nil {
-		return nil, fmt.Errorf("the overlay is written for Go 1.26, and does not fit this toolchain: %w", err)
+		return nil, fmt.Errorf("the overlay is written for Go 1.27, and does not fit this toolchain: %w", err)
 	}
 	return o, o.apply(module, moduleEdits)
 }

@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -34,15 +35,16 @@ func ReadJSON(path string, v any) error {
 // array at the top level stands for its elements.
 type JSONLines struct {
 	lines   *Lines
-	decoder *json.Decoder
-	inArray bool
+	decoder *jsontext.Decoder
 	first   int // the line on which the last value began
 }
 
 // NewJSONLines returns a reader of the values in a stream. Errors call the input by name.
 func NewJSONLines(name string, in io.Reader) *JSONLines {
 	lines := NewLines(name, in)
-	return &JSONLines{lines: lines, decoder: json.NewDecoder(&textReader{lines: lines})}
+	// A value is passed on as it is written, with repeated names and halves of surrogate pairs.
+	decoder := jsontext.NewDecoder(&textReader{lines: lines}, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return &JSONLines{lines: lines, decoder: decoder}
 }
 
 // Next returns the next value, or io.EOF. The caller owns the value, which is valid JSON in UTF-8.
@@ -50,12 +52,12 @@ func (j *JSONLines) Next() (json.RawMessage, error) {
 	if err := j.skipBrackets(); err != nil {
 		return nil, j.explain(err)
 	}
-	var value json.RawMessage
-	if err := j.decoder.Decode(&value); err != nil {
+	value, err := j.decoder.ReadValue()
+	if err != nil {
 		return nil, j.explain(err)
 	}
 	j.first = j.lines.number - bytes.Count(value, []byte("\n"))
-	return value, nil
+	return value.Clone(), nil
 }
 
 // Errorf returns an [*Error] about the value that was read last.
@@ -66,29 +68,29 @@ func (j *JSONLines) Errorf(format string, args ...any) error {
 // skipBrackets advances to the next value, past the brackets of top-level arrays.
 func (j *JSONLines) skipBrackets() error {
 	for {
-		more := j.decoder.More() // stops before the next character that is not white space
+		kind := j.decoder.PeekKind() // 0 at the end of the input, and after an error
 		j.first = j.lines.number
-		var next [1]byte
-		_, _ = j.decoder.Buffered().Read(next[:]) // in memory; next stays 0 at the end of the input
-		if more && (j.inArray || next[0] != '[') {
+		if opens := kind == '[' && j.decoder.StackDepth() == 0; !opens && kind != ']' {
 			return nil
 		}
-		if _, err := j.decoder.Token(); err != nil {
+		if _, err := j.decoder.ReadToken(); err != nil {
 			return err
 		}
-		j.inArray = more
 	}
 }
 
 func (j *JSONLines) explain(err error) error {
-	_, isSyntax := errors.AsType[*json.SyntaxError](err)
+	if ofText, ok := errors.AsType[*Error](err); ok {
+		return ofText
+	}
+	syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF), err == io.EOF && j.inArray:
+	case errors.Is(err, io.ErrUnexpectedEOF):
 		return j.Errorf("invalid JSON: the input ends before the value is complete")
 	case isSyntax && j.first < j.lines.number:
-		return j.lines.Errorf("invalid JSON: %s, in the value that begins on line %d", err, j.first)
+		return j.lines.Errorf("invalid JSON: %s, in the value that begins on line %d", syntax.Err, j.first)
 	case isSyntax:
-		return j.lines.Errorf("invalid JSON: %s", err)
+		return j.lines.Errorf("invalid JSON: %s", syntax.Err)
 	}
 	return err
 }

@@ -3,9 +3,9 @@
 package uuid
 
 import (
-	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"uuid"
 )
 
 // UUID identifies a topic, a log directory, a cluster or a broker incarnation.
@@ -29,10 +29,7 @@ const reservedBelow = 100
 // does not begin with a dash, so that it can stand on a command line.
 func Random() UUID {
 	for {
-		var u UUID
-		rand.Read(u[:]) // never fails since Go 1.24
-		u[6] = u[6]&0x0f | 0x40
-		u[8] = u[8]&0x3f | 0x80
+		u := UUID(uuid.NewV4())
 		if !u.IsReserved() && u.String()[0] != '-' {
 			return u
 		}

@@ -116,7 +116,7 @@ var jsonCases = map[string]string{
 	`{"headers":{"h":["1","2"],"i":"3"},"payload":"b"}`: "null=<b> h:<1> h:<2> i:<3> | EOF",
 
 	"{\"value\":\"a\"}\n\nnonsense":          "null=<a> | in: line 3: invalid JSON",
-	"{\"value\":\"a\"\n{\"value\":\"b\"}":    "in: line 2: invalid JSON: invalid character '{' after object key:value pair, in the value that begins on line 1",
+	"{\"value\":\"a\"\n{\"value\":\"b\"}":    "in: line 2: invalid JSON: invalid character '{' after object value (expecting ',' or '}'), in the value that begins on line 1",
 	"\n{\"value\":\n":                        "in: line 2: invalid JSON: the input ends",
 	`[{"value":1}`:                           "null=<1> | in: line 1: invalid JSON: the input ends",
 	`{"value":1}]`:                           "null=<1> | in: line 1: invalid JSON",

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"strings"
 	"time"
+	"uuid"
 
 	"github.com/apache/iceberg-go"
-	"github.com/google/uuid"
 
 	"ottla/internal/schema/typed"
 )
@@ -54,7 +54,7 @@ func New(d Definition, now time.Time) (*Metadata, error) {
 	maps.Copy(properties, d.Properties)
 	return &Metadata{
 		FormatVersion:     formatVersion,
-		UUID:              uuid.NewString(),
+		UUID:              uuid.New().String(),
 		Location:          strings.TrimSuffix(d.Location, "/"),
 		LastUpdatedMs:     now.UnixMilli(),
 		LastColumnID:      lastID,

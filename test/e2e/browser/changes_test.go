@@ -24,7 +24,7 @@ import (
 // axe is the source of axe-core, which finds what people with a screen reader, a keyboard or weak
 // eyes stumble over. Only this test uses it.
 var axe = sync.OnceValues(func() (string, error) {
-	const version = "axe-core@4.14.1"
+	const version = "axe-core@4.14.2"
 	dir, err := testenv.Dir("axe-core", []byte(version), func(dir string) error {
 		return testenv.Run(exec.Command("npm", "install", "--silent", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix", dir, version))
 	})

@@ -31,7 +31,7 @@ import (
 func startProvider(t *testing.T, redirect string) string {
 	t.Helper()
 	check(t, testenv.Debian(t.Context(), "nodejs", "npm"))
-	const version = "oidc-provider@9.16.1"
+	const version = "oidc-provider@9.17.0"
 	dir, err := testenv.Dir("oidc-provider", []byte(version), func(dir string) error {
 		return testenv.Run(exec.Command("npm", "install", "--silent", "--no-fund", "--no-audit", "--ignore-scripts", "--prefix", dir, version))
 	})

@@ -67,7 +67,7 @@ func TestBodiesOfTheWrongType(t *testing.T) {
 	checkExchanges(t,
 		exchange{`POST /subjects/s/versions [1]`, 400, "is a JSON array. It must be an object."},
 		exchange{`POST /subjects/s/versions {"schema":{}}`, 400, "must be a string that holds the schema"},
-		exchange{`POST /subjects/s/versions {"references":[{"version":"x"}]}`, 400, `The field \"references.version\" cannot be a JSON string.`},
+		exchange{`POST /subjects/s/versions {"references":[{"version":"x"}]}`, 400, `The field \"references.0.version\" cannot be a JSON string.`},
 	)
 }
 

@@ -147,7 +147,7 @@ func (r *request) decode(into any) error {
 	if !wrongType {
 		return state.Errorf(state.BadRequest, "The request's body is invalid: %v.", err)
 	}
-	switch field := strings.TrimPrefix(e.Field, "Content."); field { // the path has the names of embedded structs
+	switch field := e.Field; field {
 	case "":
 		return state.Errorf(state.BadRequest, "The request's body is a JSON %s. It must be an object.", e.Value)
 	case "schema":
