@@ -41,6 +41,9 @@ linters:
       # calls Sync or Close explicitly, and those calls are checked.
       - linters: [errcheck]
         source: '^\s*defer .*\.Close\(\)'
+      # A bare receive waits for a goroutine to end.
+      - linters: [errcheck]
+        source: '^\s*<-\w+$'
       # A loop may do all its work in its condition.
       - linters: [revive]
         text: empty-block

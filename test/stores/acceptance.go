@@ -82,7 +82,10 @@ func testList(t *testing.T, s objstore.Store) {
 			t.Errorf("with prefix %q (-want +got)\n%s", prefix, diff)
 		}
 	}
-	for o := range s.List(t.Context(), "a") { // a caller may stop early
+	for o, err := range s.List(t.Context(), "a") { // a caller may stop early
+		if err != nil {
+			t.Error(err)
+		}
 		if !slices.Contains(names[:5], o.Name) {
 			t.Errorf("first is %s", o.Name)
 		}

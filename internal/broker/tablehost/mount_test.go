@@ -28,7 +28,10 @@ func TestUnmountedStoreIsWaitedFor(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
-			for o := range c.store.List(t.Context(), "") {
+			for o, err := range c.store.List(t.Context(), "") {
+				if err != nil {
+					t.Error(err)
+				}
 				t.Errorf("%s: the mount point has %s", name, o.Name)
 			}
 			c.ok(c.storeDisk.Rename("/away", "/store"))

@@ -356,7 +356,10 @@ func TestInvalidRowAndAbort(t *testing.T) {
 			t.Errorf("row %d: Write: %v, Close: %v", i, err, closeErr)
 		}
 		w.Abort(t.Context())
-		for object := range dir.Store.List(t.Context(), "") {
+		for object, err := range dir.Store.List(t.Context(), "") {
+			if err != nil {
+				t.Error(err)
+			}
 			t.Errorf("%s is left", object.Name)
 		}
 	}

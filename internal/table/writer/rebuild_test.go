@@ -198,7 +198,10 @@ func TestRebuildDeletesTheFilesThatItReplaces(t *testing.T) {
 		}
 		pass(3 * sweepPeriod)
 		files := 0
-		for range c.List(t.Context(), "t/data/") {
+		for _, err := range c.List(t.Context(), "t/data/") {
+			if err != nil {
+				t.Error(err)
+			}
 			files++
 		}
 		if files > 4 {

@@ -105,7 +105,10 @@ func TestRetentionRemovesWholeDays(t *testing.T) {
 		pass(4 * time.Hour)
 		c.expect("_offset", "3", "4")
 		files := 0
-		for range c.List(c.t.Context(), "t/data/") {
+		for _, err := range c.List(c.t.Context(), "t/data/") {
+			if err != nil {
+				c.t.Error(err)
+			}
 			files++
 		}
 		if files != 2 {
