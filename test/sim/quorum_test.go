@@ -46,17 +46,21 @@ func (w *world) describeQuorum(through *node) kmsg.DescribeQuorumResponseTopicPa
 // directoryOf returns the directory with which a node follows the quorum now: one that it lost may
 // be known for some minutes still.
 func (w *world) directoryOf(through, n *node) [16]byte {
-	q := w.describeQuorum(through)
-	directory, heard := uuid.Zero, int64(-2)
-	for _, r := range slices.Concat(q.Observers, q.CurrentVoters) {
-		if int(r.ReplicaID) == n.id && r.LastFetchTimestamp > heard {
-			directory, heard = r.ReplicaDirectoryID, r.LastFetchTimestamp
+	for range 20 { // a controller may be started before its first fetch has reached the leader
+		q := w.describeQuorum(through)
+		directory, heard := uuid.Zero, int64(-2)
+		for _, r := range slices.Concat(q.Observers, q.CurrentVoters) {
+			if int(r.ReplicaID) == n.id && r.LastFetchTimestamp > heard {
+				directory, heard = r.ReplicaDirectoryID, r.LastFetchTimestamp
+			}
 		}
+		if directory != uuid.Zero {
+			return directory
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
-	if directory == uuid.Zero {
-		w.t.Fatalf("seed %d: node %d does not follow the quorum", w.seed, n.id)
-	}
-	return directory
+	w.t.Fatalf("seed %d: node %d does not follow the quorum", w.seed, n.id)
+	panic("not reached")
 }
 
 // addVoter lets a controller vote, through a broker.
