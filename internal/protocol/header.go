@@ -111,12 +111,16 @@ func AppendResponseHeader(dst []byte, key int16, flexible bool, correlationID in
 	return dst
 }
 
-// AppendRequest appends a whole request frame with its size, after it has called [Gate].
+// AppendRequest appends a whole request frame with its size, after it has called [Gate]. It
+// returns nil if a string is too long for the protocol.
 func AppendRequest(dst []byte, req kmsg.Request, correlationID int32, clientID *string) []byte {
 	Gate(req)
 	start := len(dst)
 	dst = AppendRequestHeader(append(dst, 0, 0, 0, 0), req, correlationID, clientID)
-	return putSize(req.AppendTo(dst), start)
+	if dst = req.AppendTo(dst); dst == nil {
+		return nil
+	}
+	return putSize(dst, start)
 }
 
 // AppendResponse appends a whole response frame with its size, after it has called [Gate].
@@ -124,7 +128,7 @@ func AppendResponse(dst []byte, resp kmsg.Response, correlationID int32) []byte 
 	Gate(resp)
 	start := len(dst)
 	dst = AppendResponseHeader(append(dst, 0, 0, 0, 0), resp.Key(), resp.IsFlexible(), correlationID)
-	return putSize(resp.AppendTo(dst), start)
+	return putSize(AppendResponseBody(dst, resp), start)
 }
 
 // putSize writes the size of the frame that starts at start into its first four bytes. The size

@@ -226,7 +226,10 @@ func (c *Client) send(ctx context.Context, req kmsg.Request, call *call) error {
 	}
 	buf := getBuffer(0)
 	defer putBuffer(buf)
-	buf.b = protocol.AppendRequest(buf.b, req, id, &c.options.ClientID)
+	if buf.b = protocol.AppendRequest(buf.b, req, id, &c.options.ClientID); buf.b == nil {
+		c.fail(protocol.ErrLongString) // as the server would
+		return &ConnectionError{c.address, c.failure()}
+	}
 	if err := c.write(ctx, buf.b); err != nil {
 		c.fail(err) // part of the frame may have left
 		return &ConnectionError{c.address, c.failure()}

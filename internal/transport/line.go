@@ -130,7 +130,9 @@ func (l *Line) exchange(req kmsg.Request, now time.Time) (kmsg.Response, error) 
 // writeHeld writes a request, and returns its correlation id. The slot writing is held.
 func (l *Line) writeHeld(c *Client, req kmsg.Request) (id int32, err error) {
 	l.next++
-	l.request = protocol.AppendRequest(l.request[:0], req, l.next, &c.options.ClientID)
+	if l.request = protocol.AppendRequest(l.request[:0], req, l.next, &c.options.ClientID); l.request == nil {
+		return l.next, protocol.ErrLongString
+	}
 	_, err = c.nc.Write(l.request)
 	if cap(l.request) > flushAt {
 		l.request = nil

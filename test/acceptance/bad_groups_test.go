@@ -67,8 +67,8 @@ func offsetCommitCode(r *kmsg.OffsetCommitResponse) int16   { return r.Topics[0]
 // groupRows send bad requests about groups. Each group has the name of the row's topic.
 func groupRows() []badInput {
 	const unknownMember, invalid, invalidGroup, unwritable = "UNKNOWN_MEMBER_ID", "INVALID_REQUEST", "INVALID_GROUP_ID", "UNKNOWN_SERVER_ERROR"
-	long, ghost := strings.Repeat("x", 40_000), "ghost"
-	megabytes := strings.Repeat("x", 2<<20)
+	long, ghost := longStandIn, "ghost"
+	megabytes := megabytesStandIn
 	row := func(name, want, apache string, send func(w *wire, topic string) string) badInput {
 		return badInput{row: name, want: want, apache: apache, send: func(w *wire, topic string) string {
 			coordinated(w, topic)

@@ -3,12 +3,16 @@
 package acceptance
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -117,8 +121,23 @@ func handMade(key, version int16, flexible bool, body []byte) []byte {
 func (w *wire) send(req kmsg.Request) {
 	w.t.Helper()
 	w.correlation++
-	w.write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(w.clientID)).AppendRequest(nil, req, w.correlation))
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(w.clientID)).AppendRequest(nil, req, w.correlation)
+	if frame == nil {
+		w.t.Fatalf("%s cannot be encoded", kmsg.NameForKey(req.Key()))
+	}
+	compact := func(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s)+1)), s...) }
+	for standIn, length := range map[string]int{longStandIn: 40_000, megabytesStandIn: 2 << 20} {
+		if before, after, ok := bytes.Cut(frame, compact(standIn)); ok {
+			frame = slices.Concat(before, compact(strings.Repeat("x", length)), after)
+			binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+		}
+	}
+	w.write(frame)
 }
+
+// kmsg encodes no string that is too long for Kafka. So send replaces these by 40,000 bytes and by
+// 2 MiB, in flexible versions.
+var longStandIn, megabytesStandIn = strings.Repeat("y", math.MaxInt16), strings.Repeat("z", math.MaxInt16)
 
 // receive reads the answer to req.
 func (w *wire) receive(req kmsg.Request) (kmsg.Response, error) {

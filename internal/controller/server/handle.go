@@ -146,7 +146,7 @@ func (s *Server) envelope(ctx context.Context, e *kmsg.EnvelopeRequest) *kmsg.En
 	}
 	answer.SetVersion(req.GetVersion())
 	protocol.Gate(answer)
-	resp.ResponseData = answer.AppendTo(protocol.AppendResponseHeader(nil, h.Key, answer.IsFlexible(), h.CorrelationID))
+	resp.ResponseData = protocol.AppendResponseBody(protocol.AppendResponseHeader(nil, h.Key, answer.IsFlexible(), h.CorrelationID), answer)
 	return resp
 }
 
