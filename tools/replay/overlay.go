@@ -75,6 +75,11 @@ var libraryEdits = []edit{
 	replaceInlinedHash("runtime_fast32.go"),
 	replaceInlinedHash("runtime_fast64.go"),
 	replaceHasher("table.go", 4),
+
+	// maphash.Comparable hashes addresses too.
+	insertAfter("internal/runtime/maps/runtime.go", "func replayHash(*abi.MapType, unsafe.Pointer, uintptr) uintptr",
+		"; func ReplayHash(t *abi.MapType, p unsafe.Pointer, seed uintptr) uintptr { return replayHash(t, p, seed) }"),
+	replace("hash/maphash/maphash.go", "return uint64(hasher(", "_ = hasher; return uint64(maps.ReplayHash(mTyp.MapType(), "),
 }
 
 // moduleEdits apply to this repository. They hide the real machine from the nodes: brokers report
