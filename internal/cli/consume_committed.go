@@ -1,16 +1,11 @@
 package cli
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/internal/admin/query"
-	"ottla/internal/admin/rawlog"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/topicpartition"
 )
@@ -23,43 +18,6 @@ func (a *app) readsCommitted(flag bool) (bool, error) {
 		return false, err
 	}
 	return flag || !strings.EqualFold(c.Get("isolation.level"), "read_uncommitted"), nil
-}
-
-// deliveredEnd returns the offset after the last record or marker below end that a read_committed
-// consumer gets, or start if there is none.
-//
-// A group's range is complete when an offset at or after its last one arrives. For aborted records
-// that is their marker. But a fetch stops at an open transaction, and the marker may lie beyond
-// that. The range must then end before the aborted records, or `consume` would wait for the open
-// transaction.
-func deliveredEnd(ctx context.Context, client *kgo.Client, topic kadm.TopicDetail, partition int32, start, end int64) (int64, error) {
-	fetcher := rawlog.Fetcher{Client: client, ReadCommitted: true, MaxBytes: rawlog.ChunkBytes, PartitionBytes: rawlog.ChunkBytes, MaxWait: retryPause}
-	for window := int64(1); end > start; window *= 2 {
-		from, last := max(end-window, start), int64(-1)
-		for next := from; next < end; {
-			resp := maps.Collect(fetcher.Fetch(ctx, topic, map[int32]int64{partition: next}))[partition]
-			if resp.Err != nil {
-				return 0, resp.Err
-			}
-			how := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: kgo.ReadCommitted(), Offset: next}
-			fetched, after := kgo.ProcessFetchPartition(how, &resp.FetchResponseTopicPartition, kgo.DefaultDecompressor(), nil)
-			if fetched.Err != nil {
-				return 0, fetched.Err
-			}
-			if n := len(fetched.Records); n > 0 {
-				last = fetched.Records[n-1].Offset
-			}
-			if after == next { // compaction has left no batch in the rest of the window
-				break
-			}
-			next = after
-		}
-		if last >= 0 {
-			return min(last+1, end), nil
-		}
-		end = from
-	}
-	return start, nil
 }
 
 // noteOpenTransactions names the partitions whose range an open transaction has ended early.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/query"
 	"ottla/internal/base/topicpartition"
 )
 
@@ -89,8 +91,7 @@ func (c *consumeFlags) groupStart() (kgo.Offset, error) {
 	return kgo.Offset{}, usagef("consume: with --group, --offset is start, end or @TIME (to reset a group's offsets: ottla group seek)")
 }
 
-// planFromGroup changes the ranges to begin at the offsets that the group has committed, and to end
-// with a record or marker that a member gets.
+// planFromGroup changes the ranges to begin at the offsets that the group has committed.
 func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, c consumeFlags, p consumePlan) error {
 	committed, err := admin.CommittedOffsets(ctx, adm, c.group, false, a.timeout)
 	if err != nil {
@@ -98,12 +99,7 @@ func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, c consumeFlag
 	}
 	for tp, r := range p.ranges {
 		if o, ok := committed.Lookup(tp.Topic, tp.Partition); ok && o.At >= 0 {
-			r.From = o.At
-		}
-		if c.toEnd && r.LastStable < r.End {
-			if r.To, err = deliveredEnd(ctx, p.client, p.topics[tp.Topic], tp.Partition, max(r.From, r.Start), r.To); err != nil {
-				return admin.Failed("find offsets of "+tp.String(), err, "", "")
-			}
+			r.From = max(o.At, r.Start)
 		}
 		p.ranges[tp] = r
 	}
@@ -113,24 +109,20 @@ func (a *app) planFromGroup(ctx context.Context, adm *kadm.Client, c consumeFlag
 // readAsMember prints records until --number or --end is reached, or ctx ends.
 func (a *app) readAsMember(ctx context.Context, client *kgo.Client, m *member, c consumeFlags, p consumePlan, out *recordOutput) error {
 	a.noteNoRecords(c, p.ranges)
-	open := map[topicpartition.ByName]bool{} // partitions with records left to read before --end
-	for tp, r := range p.ranges {
-		if r.From < r.To {
-			open[tp] = true
-		}
-	}
-	for outages := (outages{}); !c.toEnd || !m.done(open); {
+	left := maps.Clone(p.ranges) // to read before --end
+	for outages := (outages{}); !c.toEnd || !m.done(left); {
 		fetches := m.poll(ctx, client)
 		if err := cmp.Or(ctx.Err(), outages.check(fetches, c.group, a.retryTimeout())); err != nil {
 			return err
+		}
+		if c.toEnd && fetches.Empty() {
+			maps.Copy(left, p.reader.SkipUndelivered(ctx, m.unfinished(left)))
 		}
 		var passed []*kgo.Record
 		for iter := fetches.RecordIter(); !iter.Done() && !out.isFull(); {
 			record := iter.Next()
 			tp := topicpartition.ByName{Topic: record.Topic, Partition: record.Partition}
-			if record.Offset >= p.ranges[tp].To-1 {
-				delete(open, tp)
-			}
+			left[tp] = query.Range{From: record.Offset + 1, To: p.ranges[tp].To}
 			if c.toEnd && record.Offset >= p.ranges[tp].To {
 				client.PauseFetchPartitions(map[string][]int32{tp.Topic: {tp.Partition}})
 			} else if passed = append(passed, record); !record.Attrs.IsControl() {
@@ -176,12 +168,21 @@ func (m *member) change(partitions map[string][]int32, assigned bool) {
 	}
 }
 
-// done reports whether none of the open partitions is assigned to this member.
-func (m *member) done(open map[topicpartition.ByName]bool) bool {
+// unfinished returns the ranges that are not empty, and are assigned to this member.
+func (m *member) unfinished(left query.Ranges) query.Ranges {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for tp := range open {
-		if m.mu.assigned[tp] {
+	own := maps.Clone(left)
+	maps.DeleteFunc(own, func(tp topicpartition.ByName, r query.Range) bool { return !m.mu.assigned[tp] || r.From >= r.To })
+	return own
+}
+
+// done reports whether this member has joined, and has no unfinished range.
+func (m *member) done(left query.Ranges) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for tp, r := range left {
+		if m.mu.assigned[tp] && r.From < r.To {
 			return false
 		}
 	}
@@ -189,7 +190,8 @@ func (m *member) done(open map[topicpartition.ByName]bool) bool {
 }
 
 // lookAgain is how long a member waits for records at a time. Then it checks whether it has
-// partitions left to read: another member may have got them.
+// records left to read: another member may have got their partitions, or the rest of a range may
+// have none.
 const lookAgain = 200 * time.Millisecond
 
 func (m *member) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {

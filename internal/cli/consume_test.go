@@ -2,14 +2,18 @@ package cli_test
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/test/testnode"
 )
 
 func startForGroups(t *testing.T) string {
@@ -99,6 +103,58 @@ func TestConsumeAndTransactions(t *testing.T) {
 	end(open, kgo.TryCommit, "8")
 	expect("-e", "plain\nlate\n", "")
 	expect("-e --group g", "late\n", "")
+}
+
+// consumeToEnd runs `consume` with flags that end it, and fails if they do not.
+func consumeToEnd(t *testing.T, address, line string, out io.Writer) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	var stderr bytes.Buffer
+	if code := cli.Run(ctx, cli.IO{Args: strings.Fields("consume -b " + address + " " + line), Out: out, Err: &stderr}); code != cli.ExitDone || ctx.Err() != nil {
+		t.Fatalf("%s: exit code %d, %v: %s", line, code, ctx.Err(), &stderr)
+	}
+}
+
+// TestGroupEndsAfterEmptyBatch: compaction has left only the header of the last batch.
+func TestGroupEndsAfterEmptyBatch(t *testing.T) {
+	t.Parallel()
+	address := startForGroups(t)
+	command(t, address, "", "topic", "create", "t", "-p", "1")
+	command(t, address, "kept\n", "produce", "t", "-k", "a")
+	command(t, address, "without a key\n", "produce", "t")
+	command(t, address, "", "config", "set", "topic", "t", "cleanup.policy=compact", "--yes")
+	testnode.Await(t, "the last record to go", func() bool {
+		tryCommand(t, "", "topic", "compact", "t", "-b", address) // the broker may lack the setting yet
+		return command(t, address, "", "consume", "t", "-e", "-o", "name") == "t-0@0\n"
+	})
+	for _, run := range [][2]string{{"-g g -e", "kept\n"}, {"-g g -e", ""}, {"-g h --until 2 -X isolation.level=read_uncommitted", "kept\n"}} {
+		var out bytes.Buffer
+		if consumeToEnd(t, address, "t "+run[0], &out); out.String() != run[1] {
+			t.Errorf("%s prints %q, want %q", run[0], &out, run[1])
+		}
+	}
+}
+
+type writerFunc func([]byte)
+
+func (f writerFunc) Write(p []byte) (int, error) { f(p); return len(p), nil }
+
+// TestGroupEndsAfterTrim: the rest of the range is deleted before the command, or while it runs.
+func TestGroupEndsAfterTrim(t *testing.T) {
+	t.Parallel()
+	address := startForGroups(t)
+	command(t, address, "", "topic", "create", "t", "-p", "1")
+	command(t, address, "1\n2\n3\n4\n5\n", "produce", "t")
+	command(t, address, "", "consume", "t", "-g", "g", "-n", "2")
+	trim := func() { command(t, address, "", "topic", "trim", "t", "--all", "--yes") }
+	trim()
+	consumeToEnd(t, address, "t -g g -e", writerFunc(func(p []byte) { t.Errorf("it prints %q", p) }))
+
+	for range 5 { // a fetch gets one of these batches
+		command(t, address, "x\n", "produce", "t")
+	}
+	consumeToEnd(t, address, "t -g g -e -X max.partition.fetch.bytes=1", writerFunc(func([]byte) { trim() }))
 }
 
 // TestRecordsCannotControlTheTerminal: a pipe gets the bytes, and a terminal their escapes.
