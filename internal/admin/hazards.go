@@ -164,6 +164,15 @@ func (all exposures) of(h hazard, value string) *exposure {
 	return all[text]
 }
 
+// topics returns the sorted names of the topics of each exposure.
+func (all exposures) topics() map[string][]string {
+	topics := map[string][]string{}
+	for text, x := range all {
+		topics[text] = slices.Sorted(maps.Keys(x.partitions))
+	}
+	return topics
+}
+
 // add adds the partitions of a topic that an edit exposes on the broker of a view.
 func (all exposures) add(v view, t kadm.TopicDetail, e Edit) {
 	for _, h := range v.hazards(e) {

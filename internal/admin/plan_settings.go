@@ -90,7 +90,7 @@ func (p *Planner) Settings(ctx context.Context, edits ...Edit) (*Plan[[]Change],
 	}
 	p.report(ctx, &plan.Preview, exposed)
 	plan.Action, plan.Done, plan.Command = "alter "+humanize.Plural(len(done), "setting"), strings.Join(done, ", and "), strings.Join(commands, " && ")
-	plan.RestOn("a setting has changed, or the records that it affects", plan.Effects, slices.Sorted(maps.Keys(exposed)))
+	plan.RestOn("a setting has changed, or the topics or records that it affects", plan.Effects, exposed.topics())
 	plan.Apply = func(ctx context.Context) (all []Change, err error) {
 		errs := []error{plan.Refusal}
 		for _, e := range edits {

@@ -59,6 +59,9 @@ var kindsOfChange = []kindOfChange{
 	{name: "the cluster's retention falls", setUp: []string{withRecords, "topic create own -c retention.ms=1d"}, command: "config set cluster log.retention.ms=1m", route: "configs",
 		body: `{"configs":{"log.retention.ms":"1m"}}`, file: "cluster: {log.retention.ms: 1m}", asks: true, says: "(?s)7 days.*up to 3 records.*no effect on 1 topic with its own retention.ms",
 		probe: "config get cluster", want: "log.retention.ms +60000"},
+	{name: "the cluster's retention falls, and a topic begins to inherit it", setUp: []string{withRecords, "topic create own -p 1 -c retention.ms=1d && produce own"},
+		command: "config set cluster log.retention.ms=1m", route: "configs", body: `{"configs":{"log.retention.ms":"1m"}}`, file: "cluster: {log.retention.ms: 1m}",
+		asks: true, says: "up to 3 records of topic t", probe: "config get cluster", want: "log.retention.ms +60000", meanwhile: "config unset topic own retention.ms"},
 	{name: "a broker overrides the cluster", setUp: []string{withRecords, "config set broker 1 log.retention.ms=10d"}, command: "config set cluster log.retention.ms=1m", route: "configs",
 		body: `{"configs":{"log.retention.ms":"1m"}}`, file: "cluster: {log.retention.ms: 1m}", says: "roker 1 keeps its own log.retention.ms, 10 days", probe: "config get cluster", want: "log.retention.ms"},
 	{name: "compaction begins", setUp: []string{withRecords}, command: "config set topic t cleanup.policy=compact", route: "topics/t/configs", body: `{"configs":{"cleanup.policy":"compact"}}`,
@@ -371,6 +374,24 @@ func TestResetEndsWhereItWasPreviewed(t *testing.T) {
 		t.Fatalf("status %d, %v: %s", status, err, text)
 	}
 	s.await("group describe g -o jsonl", `"committed":3`)
+}
+
+// TestTrafficVoidsNoPlan: while the question is open, records arrive, also the first of a topic or
+// a partition, and a group's first commit creates an internal topic.
+func TestTrafficVoidsNoPlan(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"config set cluster log.retention.ms=1m": "log.retention.ms",
+	} {
+		s := newSite(t, "topic create t u -p 2 && produce t -p 0")
+		in := answers{func() string {
+			s.do("produce t -p 0 && produce t -p 1 && produce u && consume t -g g -n 1")
+			return "y\n"
+		}}
+		if code, said := s.run(&in, true, strings.Fields(line)...); code != 0 || len(in) > 0 || strings.Contains(said, "out of date") || !matches(want, said) {
+			t.Errorf("%s: exit code %d:\n%s", line, code, said)
+		}
+	}
 }
 
 // TestLossByTwoSteps: neither change of the file deletes a record alone.
