@@ -127,7 +127,8 @@ func TestSearchInATerminal(t *testing.T) {
 	}
 	sorted := func(text string) []string { return slices.Sorted(strings.Lines(text)) }
 	for _, search := range []string{"since=0", "since=0&key=k3", "since=0&text=m%C3%9Cnchen", "since=0&text=lyon", "since=0&text=it's+$HOME", "since=0&field=city%3D-x",
-		"since=0&field=n>20+and+city!%3DLyon&header=lyon<2", "since=1000000000020&until=1000000000050", "since=1000000000020&partition=1&min_offset=3&end_offset=11", "partition=1&offset=4"} {
+		"since=0&field=n>20+and+city!%3DLyon&header=lyon<2", "since=1000000000020&until=1000000000050", "since=1000000000020&partition=1&min_offset=3&end_offset=11", "partition=1&offset=4",
+		"then=live&limit=5&since=0", "then=live&limit=5&since=0&key=k3", "then=live&limit=2&since=0&field=n<9", "then=live&limit=5&since=1000000000080", "then=live&limit=5&since=0&order=oldest", "then=live&since=0"} {
 		var line, onPage string
 		for event := range strings.Lines(get("records?" + search)) {
 			var batch pages.Batch
@@ -143,8 +144,16 @@ func TestSearchInATerminal(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
-		run := func(format string) []string {
-			return sorted(command(t, b.Addr(), "", strings.Split(string(words)+"-o\x00"+format, "\x00")...))
+		run := func(format string, flags ...string) []string {
+			return sorted(command(t, b.Addr(), "", append(strings.Split(string(words)+"-o\x00"+format, "\x00"), flags...)...))
+		}
+		if strings.HasPrefix(search, "then=live") { // the command follows the topic, and may begin with older records
+			got := run("name", "-e")
+			missed := slices.DeleteFunc(sorted(onPage), func(name string) bool { return slices.Contains(got, name) })
+			if onPage == "" || len(missed) > 0 || strings.Contains(line, " -e") || search == "then=live&limit=5&since=0" && len(got) > 3*5 {
+				t.Errorf("%s: the page has %q, and %s prints %q", search, sorted(onPage), line, got)
+			}
+			continue
 		}
 		if got := run("name"); len(got) == 0 || search != "since=0" && len(got) == 90 || !slices.Equal(got, sorted(onPage)) {
 			t.Errorf("%s: the page has %q, and %s prints %q", search, sorted(onPage), line, got)

@@ -51,13 +51,22 @@ func (p *Pages) Search(ctx context.Context, q Query, in Page, send func(*Batch) 
 		in.After = Place{}
 	}
 	if in.ThenLive {
-		live := *r
-		live.query.From = admin.StartRule{Kind: "end", N: -in.Limit}
-		first.Command = live.command("")
+		first.Command = r.liveCommand(in)
 	}
 	s := newSearch(r, in, r.Ranges(ctx, kadm.TopicDetails{q.Topic: r.topic}))
 	first.Ends = s.ends.String()
 	return s.run(ctx, first, send)
+}
+
+// liveCommand returns the command that prints the records of a page, and then follows the topic.
+// It begins near the end only if the page has the last records. A match can be anywhere.
+func (r *reader) liveCommand(in Page) string {
+	live, q := *r, &r.query
+	hasBounds := q.From.Kind != "" || q.To.Kind != "" || !q.Since.IsZero() || !q.Until.IsZero()
+	if in.Limit > 0 && !in.OldestFirst && !q.HasConditions() && !hasBounds {
+		live.query.From = admin.StartRule{Kind: "end", N: -in.Limit}
+	}
+	return live.command("")
 }
 
 // Around returns the query for the record at an offset, with two on each side.
