@@ -47,9 +47,16 @@ var (
 	rootPattern = regexp.MustCompile(`^\$(key)?(?:$|[.\[])`)
 	// quotedPattern matches an operand in quotes, and the conjunction after it.
 	quotedPattern = regexp.MustCompile(`(?s)^(` + jsonString + `)\s*(?:$|(?i:and\s|&&)(.+)$)`)
-	// conjunctionPattern matches where a bare operand ends. Without a further operator, "and" is
-	// part of the text.
-	conjunctionPattern = regexp.MustCompile(`(?i)(\sand\s|\sor\s|&&|\|\|)\s*(?:\[` + jsonString + `\]|[^\s"=!<>])+\s*(?:` + operators + `)`)
+	// conjunctionPattern matches where a bare operand ends: before a name in quotes, or a word with
+	// an operator.
+	conjunctionPattern = regexp.MustCompile(`(?i)(\sand\s|\sor\s|&&|\|\|)\s*(?:\[?"|(?:\[` + jsonString + `\]|[^\s"=!<>])+\s*(?:` + operators + `))`)
+	// joiningPattern matches what may have been meant to join conditions.
+	joiningPattern = regexp.MustCompile(`(?i)\s(?:and(?:\s|$)|or\s)|&&|\|\|`)
+	// prosePattern matches the text after an "and" that is not taken for the name of a field: a
+	// capitalized word, or several words.
+	prosePattern    = regexp.MustCompile(`^\p{Lu}|\s`)
+	operatorPattern = regexp.MustCompile(operators)
+	stringPattern   = regexp.MustCompile(jsonString)
 )
 
 // parseConditions reads conditions that are joined by "and". subject reads the subject of each.
@@ -62,6 +69,9 @@ func parseConditions(text string, subject func(string) (condition, error)) (all 
 		name, op := strings.TrimSpace(m[1]), strings.TrimSpace(m[2])
 		if op == "" && !strings.Contains(name, `"`) && strings.ContainsAny(name, " \t") {
 			return nil, errors.New("it has none of the operators =, !=, <, <=, >, >= and contains")
+		}
+		if joiningPattern.MatchString(stringPattern.ReplaceAllString(name, `""`)) {
+			return nil, fmt.Errorf("%s may be one name or several conditions: put the name in double quotes, or else the condition without an operator last", name)
 		}
 		c, err := subject(name)
 		if err != nil {
@@ -97,8 +107,25 @@ func parseComparison(op, text string) (c comparison, rest string, err error) {
 		return c, "", fmt.Errorf("%s is no value after %s; a value that begins so must be a JSON string, in double quotes", text, op)
 	case text == "" && op != "=" && op != "==" && op != "!=":
 		return c, "", fmt.Errorf("%s needs a value", op)
+	case isAmbiguous(op, text):
+		return c, "", fmt.Errorf(`%s may be one value or several conditions, which only "and" joins: put the value in double quotes, or else the name after "and"`, text)
 	}
 	return newComparison(op, text, false), rest, nil
+}
+
+// isAmbiguous reports whether a bare operand may have been meant as a shorter one and further
+// conditions. Taken whole, it would then match nothing. "Tom and Jerry" is one text, but not
+// "paid and coupon", "100 and Coupon" or "paid and first name=Tom".
+func isAmbiguous(op, operand string) bool {
+	parts := joiningPattern.Split(operand, -1)
+	for i, word := range joiningPattern.FindAllString(operand, -1) {
+		after := strings.TrimSpace(parts[i+1])
+		isText := !strings.ContainsAny(op, "<>") && !json.Valid([]byte(parts[0]))
+		if !isText || !strings.EqualFold(strings.TrimSpace(word), "and") || !prosePattern.MatchString(after) || operatorPattern.MatchString(after) {
+			return true
+		}
+	}
+	return false
 }
 
 // parseHeader reads the name of a header.
