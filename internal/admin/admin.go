@@ -6,9 +6,10 @@
 // A job that decides over data, or takes several steps, is a set of functions with a file of its
 // own, such as drain.go. New jobs follow the same rules:
 //
-//   - A change that more than one front end makes is a [Plan], from a method of [Planner].
-//   - Any other job that needs a confirmation is two calls. The first, such as [PlanDrain],
-//     changes nothing. The second, such as [Drain], applies the plan.
+//   - A change that can lose data or interrupt clients, or that more than one front end makes, is
+//     a [Plan]. It comes from a method of [Planner], or of a client in a package below.
+//   - Any other job that needs a confirmation is two calls. The first, such as [PlanUpgrade],
+//     changes nothing. The second, such as [Upgrade], applies the plan.
 //   - A job takes a context and plain options, and reports progress through a callback. It prints
 //     nothing, parses no flags and chooses no exit code.
 //   - An error names the operation, the cause and a remedy: see [Failed]. It wraps Kafka's error,

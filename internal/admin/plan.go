@@ -71,6 +71,14 @@ func (p *Preview) Notef(format string, args ...any) {
 	}
 }
 
+// EffectsOnPartitions adds an effect on each partition. Of many, it adds the first and a count.
+func (p *Preview) EffectsOnPartitions(effects []string) {
+	const shown = 20
+	if p.Effects = append(p.Effects, effects[:min(len(effects), shown)]...); len(effects) > shown {
+		p.Effects = append(p.Effects, "the plan has "+humanize.Plural(len(effects)-shown, "more partition"))
+	}
+}
+
 // RestOn adds to the state that the plan rests on. changed is a clause for [Preview.Stale]. Counts
 // that traffic changes do not belong to the state, or a busy topic's plan could never be confirmed.
 func (p *Preview) RestOn(changed string, facts ...any) {

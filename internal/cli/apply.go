@@ -90,7 +90,10 @@ func (a *app) apply() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.untilCurrent(ctx, func(client *kgo.Client) error { return a.applyFiles(ctx, client, files, opts) })
+			apply := a.withClient(func(ctx context.Context, client *kgo.Client, _ []string) error {
+				return a.applyFiles(ctx, client, files, opts)
+			})
+			return a.untilCurrent(func() error { return apply(ctx, nil) })
 		},
 	})
 }
@@ -117,7 +120,12 @@ func (a *app) applyFiles(ctx context.Context, client *kgo.Client, files *declare
 	if plan.Undeclared > 0 {
 		a.note("resources and settings that the files do not declare: %d (--prune --dry-run lists them)", plan.Undeclared)
 	}
-	err = a.confirmAndApply(ctx, plan, func(client *kgo.Client) (string, error) {
+	err = a.confirmAndApply(ctx, plan, func() (string, error) {
+		client, err := a.dial(ctx) // the first keeps metadata for some seconds
+		if err != nil {
+			return "", err
+		}
+		defer client.Close()
 		again, err := declare.NewPlan(ctx, declare.NewCluster(client, a.timeout), files, opts)
 		if err != nil {
 			return "", err
@@ -130,7 +138,7 @@ func (a *app) applyFiles(ctx context.Context, client *kgo.Client, files *declare
 	return errors.Join(err, printList(a, plan.Steps, func(s declare.Step) string { return s.Resource }, nil))
 }
 
-func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan, digest func(*kgo.Client) (string, error)) error {
+func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan, digest func() (string, error)) error {
 	if len(plan.Steps) == 0 {
 		a.note("nothing to change")
 		return nil
@@ -143,7 +151,7 @@ func (a *app) confirmAndApply(ctx context.Context, plan *declare.Plan, digest fu
 		return errors.New("nothing changed, because the changes could not be printed: " + err.Error())
 	}
 	if plan.NeedsConfirmation() {
-		if agreed, err := a.confirmPlan(ctx, "apply "+summary, &plan.Basis, digest); err != nil || !agreed {
+		if agreed, err := a.confirmPlan("apply "+summary, &plan.Basis, digest); err != nil || !agreed {
 			return err
 		}
 	}

@@ -36,6 +36,11 @@ func (l listing[T]) show(a *app, rows []T) error {
 	})
 }
 
+// on returns [listing.show] for an app.
+func (l listing[T]) on(a *app) func([]T) error {
+	return func(rows []T) error { return l.show(a, rows) }
+}
+
 func (l listing[T]) table(w io.Writer, rows []T, wide bool) {
 	var columns []column[T]
 	for _, c := range l.columns {

@@ -19,29 +19,49 @@ type planned[R any] struct {
 	detail func(R)                                                   // adds to the question; may be nil
 }
 
-// run makes the plan, shows it, asks if something is lost, and applies it.
+// run carries out the change. Each plan has a new client, since a client keeps metadata for some
+// seconds.
 func (c planned[R]) run(ctx context.Context, a *app) error {
-	return a.untilCurrent(ctx, func(client *kgo.Client) error {
-		plan, err := c.plan(a.ask(client).Planner(ctx), client)
+	var clients []*kgo.Client
+	defer func() {
+		for _, client := range clients {
+			client.Close()
+		}
+	}()
+	return carryOut(ctx, a, func() (*admin.Plan[R], error) {
+		client, err := a.dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		clients = append(clients, client)
+		return c.plan(a.ask(client).Planner(ctx), client)
+	}, c.detail, func(_ *admin.Preview, result R) error { return c.show(result) })
+}
+
+// carryOut makes a plan, shows it, asks if something is lost, and applies it. The functions are as
+// those of [planned]. makePlan must not use facts that an earlier call has fetched.
+func carryOut[R any](ctx context.Context, a *app, makePlan func() (*admin.Plan[R], error), detail func(R), show func(*admin.Preview, R) error) error {
+	digest := func() (string, error) {
+		again, err := makePlan()
+		if err != nil {
+			return "", err
+		}
+		return again.Digest(), nil
+	}
+	return a.untilCurrent(func() error {
+		plan, err := makePlan()
 		if err != nil {
 			return err
 		}
 		if a.showPreview(&plan.Preview); a.dryRun {
 			a.note("dry run: nothing changed")
-			return errors.Join(plan.Refusal, c.show(plan.Result))
+			return errors.Join(plan.Refusal, show(&plan.Preview, plan.Result))
 		}
 		if plan.NeedsConfirmation() {
-			if c.detail != nil && a.Terminal && !a.yes {
-				c.detail(plan.Result)
+			if detail != nil && a.Terminal && !a.yes {
+				detail(plan.Result)
 			}
-			agreed, err := a.confirmPlan(ctx, plan.Action, &plan.Preview, func(client *kgo.Client) (string, error) {
-				again, err := c.plan(a.ask(client).Planner(ctx), client)
-				if err != nil {
-					return "", err
-				}
-				return again.Digest(), nil
-			})
-			if err != nil || !agreed {
+			if agreed, err := a.confirmPlan(plan.Action, &plan.Preview, digest); err != nil || !agreed {
 				return err
 			}
 		}
@@ -49,15 +69,14 @@ func (c planned[R]) run(ctx context.Context, a *app) error {
 		if errors.Is(err, admin.ErrStale) || err != nil && reflect.ValueOf(result).IsZero() {
 			return err
 		}
-		return errors.Join(err, c.show(result))
+		return errors.Join(err, show(&plan.Preview, result))
 	})
 }
 
-// untilCurrent calls try again as long as its plan is out of date. Each call has a new client,
-// since a client keeps metadata for some seconds.
-func (a *app) untilCurrent(ctx context.Context, try func(*kgo.Client) error) error {
+// untilCurrent calls try again as long as its plan is out of date.
+func (a *app) untilCurrent(try func() error) error {
 	for {
-		err := a.withClient(func(_ context.Context, client *kgo.Client, _ []string) error { return try(client) })(ctx, nil)
+		err := try()
 		if !errors.Is(err, admin.ErrStale) {
 			return err
 		}
@@ -67,16 +86,11 @@ func (a *app) untilCurrent(ctx context.Context, try func(*kgo.Client) error) err
 
 // confirmPlan is [app.confirm] for a plan. A question takes time, so it then has digest plan again,
 // and returns an [admin.ErrStale] if that is no longer the same.
-func (a *app) confirmPlan(ctx context.Context, question string, shown *admin.Preview, digest func(*kgo.Client) (string, error)) (bool, error) {
+func (a *app) confirmPlan(question string, shown *admin.Preview, digest func() (string, error)) (bool, error) {
 	if agreed, err := a.confirm(question); err != nil || !agreed || a.yes {
 		return agreed, err
 	}
-	client, err := a.dial(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer client.Close()
-	now, err := digest(client)
+	now, err := digest()
 	if err == nil && now != shown.Digest() {
 		err = shown.Stale()
 	}
@@ -112,3 +126,6 @@ func (a *app) tense(did, would string) string {
 	}
 	return did
 }
+
+// summary says in one line what a plan has done, or in a dry run what it would do.
+func (a *app) summary(p *admin.Preview) string { return a.tense(p.Done, "would "+p.Action) }
