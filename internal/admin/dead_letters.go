@@ -69,12 +69,7 @@ func (c *Cluster) DeadLetterTopics(ctx context.Context, group string) (topics []
 	return append(topics, resp.BuiltInDeadLetters...), nil
 }
 
-// DeadLettersFrom returns the failed jobs of topics that built-in dead-letter topics hold.
-func (c *Cluster) DeadLettersFrom(ctx context.Context, sources []string) ([]DeadLetters, error) {
-	all, err := c.admin.ListTopicsWithInternal(ctx)
-	return c.deadLettersFrom(ctx, all, sources), Failed("list topics", err, "", "")
-}
-
+// deadLettersFrom returns the failed jobs of sources that built-in dead-letter topics hold.
 func (c *Cluster) deadLettersFrom(ctx context.Context, all kadm.TopicDetails, sources []string) []DeadLetters {
 	var topics []string
 	for name := range all {

@@ -143,19 +143,19 @@ func (e partitionEntry) targets(brokers []Broker) (to []int32, err error) {
 	return to, nil
 }
 
-// PlanTrim is like the function [PlanTrim], for a file with the first offset to keep of each
-// partition. The offset -1 stands for the high watermark. As in Kafka, an offset beyond that is an
-// error: the file may have been written for another cluster.
-func (f PartitionFile) PlanTrim(ctx context.Context, c *Cluster) ([]Trimmed, error) {
-	topics, err := f.describe(ctx, c)
+// TrimByFile is like [Planner.Trim], for a file with the first offset to keep of each partition.
+// The offset -1 stands for the high watermark. As in Kafka, an offset beyond that is an error: the
+// file may have been written for another cluster.
+func (p *Planner) TrimByFile(ctx context.Context, f PartitionFile) (*Plan[[]Trimmed], error) {
+	topics, err := f.describe(ctx, p.c)
 	if err != nil {
 		return nil, err
 	}
 	offsets := map[string][]Partition{} // by topic and partition
-	for _, p := range Offsets(ctx, c.admin, topics.Sorted()) {
+	for _, p := range Offsets(ctx, p.c.admin, topics.Sorted()) {
 		offsets[p.Topic] = append(offsets[p.Topic], p)
 	}
-	var plan []Trimmed
+	var points []Trimmed
 	for _, e := range f.entries {
 		p := offsets[e.Topic][*e.Partition]
 		switch {
@@ -172,8 +172,8 @@ func (f PartitionFile) PlanTrim(ctx context.Context, c *Cluster) ([]Trimmed, err
 			to = p.End
 		}
 		if to > p.Start {
-			plan = append(plan, Trimmed{p.Topic, p.Partition, p.Start, to})
+			points = append(points, Trimmed{p.Topic, p.Partition, p.Start, to})
 		}
 	}
-	return plan, nil
+	return p.trim(ctx, topics, points)
 }

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/humanize"
+	"ottla/internal/base/lists"
 	"ottla/internal/base/quote"
 )
 
@@ -30,10 +33,10 @@ func (e *TrimOffsetsError) Error() string {
 	return fmt.Sprintf("trim %s-%d: no leader reports its offsets, so nothing was deleted", e.Topic, e.Partition)
 }
 
-// PlanTrim returns the new log start offset of each partition that would lose records. keep names
-// the first record to keep. only selects partitions; empty is all. If the offsets of a selected
-// partition are unknown, it returns a [*TrimOffsetsError].
-func PlanTrim(ctx context.Context, c *Cluster, topic kadm.TopicDetail, only []int32, keep StartRule) ([]Trimmed, error) {
+// Trim plans to delete the oldest records of a topic. keep names the first record to keep. only
+// selects partitions; empty is all. If the offsets of a selected partition are unknown, it returns
+// a [*TrimOffsetsError].
+func (p *Planner) Trim(ctx context.Context, topic kadm.TopicDetail, only []int32, keep StartRule) (*Plan[[]Trimmed], error) {
 	for _, p := range only {
 		if _, ok := topic.Partitions[p]; !ok {
 			return nil, Failed(fmt.Sprintf("trim %s-%d", topic.Topic, p), kerr.UnknownTopicOrPartition, "", "see: "+quote.Command("ottla topic describe", "", topic.Topic))
@@ -42,14 +45,48 @@ func PlanTrim(ctx context.Context, c *Cluster, topic kadm.TopicDetail, only []in
 	var byTime kadm.ListedOffsets
 	if keep.Kind == "time" {
 		var err error
-		if byTime, err = c.admin.ListOffsetsAfterMilli(ctx, keep.N, topic.Topic); err != nil {
+		if byTime, err = p.c.admin.ListOffsetsAfterMilli(ctx, keep.N, topic.Topic); err != nil {
 			return nil, Failed("find offsets of "+topic.Topic, err, "", "")
 		}
 	}
-	partitions := slices.DeleteFunc(Offsets(ctx, c.admin, []kadm.TopicDetail{topic}), func(p Partition) bool {
+	partitions := slices.DeleteFunc(Offsets(ctx, p.c.admin, []kadm.TopicDetail{topic}), func(p Partition) bool {
 		return len(only) > 0 && !slices.Contains(only, p.Partition)
 	})
-	return trimPoints(partitions, keep, byTime)
+	points, err := trimPoints(partitions, keep, byTime)
+	if err != nil {
+		return nil, err
+	}
+	return p.trim(ctx, kadm.TopicDetails{topic.Topic: topic}, points)
+}
+
+// trim returns the plan of trimming some of the topics. It ends at the points, whatever is written
+// meanwhile.
+func (p *Planner) trim(ctx context.Context, topics kadm.TopicDetails, points []Trimmed) (*Plan[[]Trimmed], error) {
+	plan := &Plan[[]Trimmed]{Result: points, Apply: func(ctx context.Context) ([]Trimmed, error) { return Trim(ctx, p.c, points) }}
+	for _, t := range topics.Sorted() {
+		plan.RestOn("a topic was created again, or its records are already deleted", t.ID)
+	}
+	if len(points) == 0 {
+		return plan, nil
+	}
+	var records int64
+	var names []string
+	for _, t := range points {
+		records, names = records+t.After-t.Before, append(names, t.Topic)
+	}
+	names = lists.Distinct(names)
+	what := humanize.Plural(records, "record") + " of " + strings.Join(names, ", ")
+	plan.Action, plan.Losses = "delete "+what, []string{fmt.Sprintf("the start of %s is deleted: up to %s", humanize.Plural(len(points), "partition"), what)}
+	tiered, grace := p.c.GraceTime(ctx, names...)
+	for _, topic := range tiered {
+		plan.Notef("tiered storage keeps the deleted records for %s (ottla.remote.delete.delay.ms); to bring them back until then: %s",
+			humanize.ExactMillis(grace.Milliseconds()), quote.Command("ottla tier undelete", "", topic))
+	}
+	all, err := p.topics()
+	for _, d := range p.c.deadLettersFrom(ctx, all, names) {
+		plan.Notef("keeps %s; ottla group replay --discard deletes those", &d)
+	}
+	return plan, err
 }
 
 // trimPoints applies keep to each partition. byTime has the offsets for a rule with a time.

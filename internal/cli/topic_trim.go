@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
-	"ottla/internal/base/quote"
 )
 
 var trimListing = listing[admin.Trimmed]{
@@ -58,25 +56,17 @@ func (a *app) topicTrim() *cobra.Command {
 			case rules != 1:
 				return usagef("topic trim: use one of --offset, --before and --all")
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			topic, err := a.oneTopic(ctx, kadm.NewClient(client), args[0])
-			if err != nil {
-				return err
-			}
 			keep := admin.StartRule{Kind: "end"}
 			if at >= 0 {
 				keep = admin.StartRule{Kind: "at", N: at}
 			} else if before != "" {
+				var err error
 				keep.Kind = "time"
 				if keep.N, err = parseTimeOfChange(before, time.Now()); err != nil {
 					return err
 				}
 			}
-			return a.trim(ctx, a.ask(client), topic, partitions, keep)
+			return a.trim(ctx, args[0], partitions, keep)
 		},
 	})
 }
@@ -91,15 +81,21 @@ func choices(given ...bool) (n int) {
 	return n
 }
 
-func (a *app) trim(ctx context.Context, c *admin.Cluster, topic kadm.TopicDetail, only []int32, keep admin.StartRule) error {
-	plan, err := admin.PlanTrim(ctx, c, topic, only, keep)
+func (a *app) trim(ctx context.Context, name string, only []int32, keep admin.StartRule) error {
+	err := planned[[]admin.Trimmed]{
+		plan: func(p *admin.Planner, client *kgo.Client) (*admin.Plan[[]admin.Trimmed], error) {
+			topic, err := a.oneTopic(ctx, kadm.NewClient(client), name)
+			if err != nil {
+				return nil, err
+			}
+			return p.Trim(ctx, topic, only, keep)
+		},
+		show: trimListing.on(a),
+	}.run(ctx, a)
 	if errors.As(err, new(*admin.TrimOffsetsError)) {
 		return fmt.Errorf("%w (try again, or name the other partitions with -p)", err)
 	}
-	if err != nil {
-		return err
-	}
-	return a.confirmAndTrim(ctx, c, plan)
+	return err
 }
 
 // trimFromFile carries out a file of kafka-delete-records.sh.
@@ -108,47 +104,10 @@ func (a *app) trimFromFile(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	client, err := a.dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	c := a.ask(client)
-	plan, err := file.PlanTrim(ctx, c)
-	if err != nil {
-		return err
-	}
-	return a.confirmAndTrim(ctx, c, plan)
-}
-
-func (a *app) confirmAndTrim(ctx context.Context, c *admin.Cluster, plan []admin.Trimmed) error {
-	if len(plan) == 0 || a.dryRun {
-		return trimListing.show(a, plan)
-	}
-	var records int64
-	var topics []string
-	for _, t := range plan {
-		records += t.After - t.Before
-		if !slices.Contains(topics, t.Topic) {
-			topics = append(topics, t.Topic)
-		}
-	}
-	tiered, grace := c.GraceTime(ctx, topics...)
-	for _, topic := range tiered {
-		a.note("tiered storage keeps the deleted records for %s (ottla.remote.delete.delay.ms); to bring them back until then: %s",
-			humanize.ExactMillis(grace.Milliseconds()), quote.Command("ottla tier undelete", "", topic))
-	}
-	letters, err := c.DeadLettersFrom(ctx, topics)
-	if err != nil {
-		return err
-	}
-	for _, d := range letters {
-		a.note("keeps %s; ottla group replay --discard deletes those", &d)
-	}
-	agreed, err := a.confirm(fmt.Sprintf("delete %s of %s", humanize.Plural(records, "record"), strings.Join(topics, ", ")))
-	if err != nil || !agreed {
-		return err
-	}
-	trimmed, err := admin.Trim(ctx, c, plan)
-	return trimListing.showPartial(a, trimmed, err)
+	return planned[[]admin.Trimmed]{
+		plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.Trimmed], error) {
+			return p.TrimByFile(ctx, file)
+		},
+		show: trimListing.on(a),
+	}.run(ctx, a)
 }
