@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/protocol"
 	"ottla/internal/protocol/coordinators"
@@ -161,6 +163,29 @@ func unclaimed(found []HangingTxn, known kadm.DescribedTransactions) (left []Han
 		}
 	}
 	return left, nil
+}
+
+// AbortHangingTxns plans to abort the transactions that [FindHangingTxns] finds.
+func (p *Planner) AbortHangingTxns(ctx context.Context, set kadm.TopicsSet, older time.Duration) (*Plan[[]HangingTxn], error) {
+	found, err := FindHangingTxns(ctx, p.c, set, older)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(found, func(a, b HangingTxn) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.StartOffset, b.StartOffset))
+	})
+	plan := &Plan[[]HangingTxn]{Result: found, Apply: func(ctx context.Context) ([]HangingTxn, error) {
+		aborted := slices.Clone(found)
+		err := AbortHangingTxns(ctx, p.c, aborted)
+		return aborted, err
+	}}
+	for _, t := range found {
+		plan.Effects = append(plan.Effects, fmt.Sprintf("aborts the transaction of producer %d in %s, from offset %s on", t.ProducerID, t.Name(), humanize.Count(t.StartOffset)))
+	}
+	if plan.RestOn("other transactions hang now", found); len(found) > 0 {
+		plan.Action, plan.Losses = "abort "+humanize.Plural(len(found), "hanging transaction"), []string{abortLoss}
+	}
+	return plan, nil
 }
 
 // AbortHangingTxns writes an abort marker for each transaction that [FindHangingTxns] returned. It

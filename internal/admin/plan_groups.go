@@ -145,6 +145,76 @@ func (p *Planner) DeleteGroups(ctx context.Context, groups ...kadm.ListedGroup) 
 	return plan, nil
 }
 
+// An OffsetDeleted is a committed offset that was, or with DryRun would be, deleted.
+type OffsetDeleted struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed int64  `json:"committed" doc:"the offset that is deleted"`
+	DryRun    bool   `json:"dry_run,omitempty"`
+}
+
+// DeleteOffsets plans to delete the offsets that a group has committed in the partitions of set. A
+// topic without partitions stands for all of them.
+func (p *Planner) DeleteOffsets(ctx context.Context, group string, share bool, set kadm.TopicsSet) (*Plan[[]OffsetDeleted], error) {
+	for topic, partitions := range set {
+		if share && len(partitions) > 0 {
+			return nil, invalid("a share group's offsets are deleted by topic; specify %s without partitions", topic)
+		}
+	}
+	committed, err := CommittedOffsets(ctx, p.c.admin, group, share, p.c.timeout)
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan[[]OffsetDeleted]{}
+	for _, o := range committed.Sorted() {
+		if partitions, named := set[o.Topic]; named && o.At != -1 && (len(partitions) == 0 || set.Lookup(o.Topic, o.Partition)) {
+			plan.Result = append(plan.Result, OffsetDeleted{group, o.Topic, o.Partition, o.At, true})
+		}
+	}
+	plan.RestOn("the group or its offsets have changed", share, plan.Result)
+	plan.Apply = func(ctx context.Context) ([]OffsetDeleted, error) {
+		return p.c.deleteOffsets(ctx, group, share, plan.Result)
+	}
+	if len(plan.Result) > 0 {
+		what, reset := humanize.Plural(len(plan.Result), "committed offset")+" of group "+group, "their auto.offset.reset"
+		if share {
+			reset = "share.auto.offset.reset"
+		}
+		plan.Action, plan.Effects = "delete "+what, []string{"deletes " + what}
+		plan.Warnings = []string{"members that read these partitions again start where " + reset + " says, not at their previous offsets"}
+	}
+	return plan, nil
+}
+
+// deleteOffsets returns those of the planned offsets that it has deleted.
+func (c *Cluster) deleteOffsets(ctx context.Context, group string, share bool, planned []OffsetDeleted) (deleted []OffsetDeleted, err error) {
+	if len(planned) == 0 {
+		return nil, nil
+	}
+	var set kadm.TopicsSet
+	for _, o := range planned {
+		set.Add(o.Topic, o.Partition)
+	}
+	resp, err := DeleteOffsets(ctx, c.admin, group, share, set)
+	if err != nil {
+		return nil, Failed("delete offsets of group "+group, err, "", GroupHint(err, group))
+	}
+	deleted = []OffsetDeleted{}
+	var errs []error
+	for _, o := range planned {
+		if err, _ := resp.Lookup(o.Topic, o.Partition); err != nil {
+			errs = append(errs, Failed(fmt.Sprintf("delete offset of group %s in %s-%d", group, o.Topic, o.Partition), err, "", GroupHint(err, group)))
+			continue
+		}
+		o.DryRun = false
+		deleted = append(deleted, o)
+	}
+	return deleted, errors.Join(errs...)
+}
+
+const abortLoss = "consumers with read_committed never see the aborted records"
+
 // AbortTxns plans to abort those of some transactions that are open.
 func (p *Planner) AbortTxns(txns ...Txn) *Plan[[]Txn] {
 	plan := &Plan[[]Txn]{Result: slices.DeleteFunc(slices.Clone(txns), func(t Txn) bool { return !t.IsOpen() })}
@@ -163,7 +233,7 @@ func (p *Planner) AbortTxns(txns ...Txn) *Plan[[]Txn] {
 	}
 	what := humanize.Word(len(ids), "the transaction of ", "the transactions of ") + humanize.Few(ids, namesShown)
 	plan.Action, plan.Effects, plan.Done = "abort "+humanize.Plural(len(ids), "transaction"), []string{"aborts " + what}, "aborted "+what
-	plan.Losses = []string{"consumers with read_committed never see the aborted records"}
+	plan.Losses = []string{abortLoss}
 	plan.Warnings = []string{humanize.Word(len(ids), "its producer is", "their producers are") + " fenced, and must be restarted"}
 	plan.Command = quote.Command("ottla txn abort", "", patterns...)
 	return plan

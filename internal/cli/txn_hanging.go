@@ -2,12 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/humanize"
@@ -42,24 +42,21 @@ func (a *app) txnHanging() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if abort {
+				return planned[[]admin.HangingTxn]{
+					plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.HangingTxn], error) {
+						return p.AbortHangingTxns(ctx, set, older)
+					},
+					show: hangingListing.on(a),
+				}.run(ctx, a)
+			}
 			client, err := a.dial(ctx)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
 			found, err := admin.FindHangingTxns(ctx, a.ask(client), set, older)
-			if err != nil {
-				return err
-			}
-			if !abort || len(found) == 0 {
-				return hangingListing.show(a, found)
-			}
-			agreed, err := a.confirm("abort " + humanize.Plural(len(found), "hanging transaction"))
-			if err != nil || !agreed {
-				return errors.Join(hangingListing.show(a, found), err)
-			}
-			err = admin.AbortHangingTxns(ctx, a.ask(client), found)
-			return errors.Join(hangingListing.show(a, found), err)
+			return hangingListing.showPartial(a, found, err)
 		},
 	})
 }
