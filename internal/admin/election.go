@@ -15,8 +15,10 @@ import (
 type Election struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Result    string `json:"result" doc:"elected, not needed, or the name of Kafka's error"`
+	Result    string `json:"result" doc:"elected, not needed, or the name of Kafka's error; in a dry run, would elect"`
 }
+
+const notNeeded, wouldElect = "not needed", "would elect"
 
 // ElectPreferred makes the first replica the leader of each partition in set; nil is all
 // partitions. The results are sorted by topic and partition. They are nil if the request failed.
@@ -37,7 +39,7 @@ func elect(ctx context.Context, c *Cluster, set kadm.TopicsSet, how kadm.ElectLe
 			e := Election{r.Topic, r.Partition, "elected"}
 			switch {
 			case errors.Is(r.Err, kerr.ElectionNotNeeded):
-				e.Result = "not needed"
+				e.Result = notNeeded
 			case r.Err != nil:
 				e.Result = ErrorName(r.Err)
 				errs = append(errs, Failed(fmt.Sprintf("elect a leader of %s-%d", r.Topic, r.Partition), r.Err, r.ErrMessage, ""))
@@ -45,8 +47,13 @@ func elect(ctx context.Context, c *Cluster, set kadm.TopicsSet, how kadm.ElectLe
 			rows = append(rows, e)
 		}
 	}
+	return sortElections(rows), errors.Join(errs...)
+}
+
+// sortElections sorts rows by topic and partition, and returns them.
+func sortElections(rows []Election) []Election {
 	slices.SortFunc(rows, func(a, b Election) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return rows, errors.Join(errs...)
+	return rows
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
 var electionListing = listing[admin.Election]{
@@ -41,56 +41,32 @@ func (a *app) partitionElect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.dryRun && !unclean {
-				a.note("dry run: nothing changed")
-				return nil
-			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			if err := admin.WholeTopics(ctx, kadm.NewClient(client), set); err != nil {
-				return err
-			}
 			if unclean {
-				return a.electUnclean(ctx, a.ask(client), set)
+				return a.electUnclean(ctx, set)
 			}
-			rows, err := admin.ElectPreferred(ctx, a.ask(client), set)
-			return electionListing.showPartial(a, rows, err)
+			return planned[[]admin.Election]{
+				plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.Election], error) {
+					return p.ElectPreferred(ctx, set)
+				},
+				show: electionListing.on(a),
+			}.run(ctx, a)
 		},
 	})
 }
 
-// electUnclean shows which replicas would lead, asks, and runs the election.
-func (a *app) electUnclean(ctx context.Context, c *admin.Cluster, set kadm.TopicsSet) error {
-	plan, err := admin.PlanUncleanElection(ctx, c, set)
-	if err != nil {
-		return err
-	}
-	a.noteLeaders(plan.Leaders)
-	if agreed, err := a.confirm("elect leaders that may lack records"); err != nil || !agreed {
-		return err
-	}
-	if plan, err = admin.PlanUncleanElection(ctx, c, set); err != nil { // a broker may have started meanwhile
-		return err
-	}
-	result, err := admin.ElectUnclean(ctx, c, plan)
-	err = electionListing.showPartial(a, result.Partitions, err)
-	if result.RestoreErr != nil {
-		a.note("the replica order was not restored, so the preferred leaders have changed: %s", result.RestoreErr)
-	}
-	return err
-}
-
-func (a *app) noteLeaders(leaders []admin.PlannedLeader) {
-	a.note("%s without a leader", humanize.Plural(len(leaders), "partition"))
-	for _, l := range leaders[:min(len(leaders), listedRows)] {
-		name := partitionName(l.Topic, l.Partition)
-		if l.Broker < 0 {
-			a.note("%s: no replica has reported its log", name)
-			continue
-		}
-		a.note("%s: broker %d has the best log; records from offset %s on are lost", name, l.Broker, humanize.Count(l.LogEnd))
-	}
+func (a *app) electUnclean(ctx context.Context, set kadm.TopicsSet) error {
+	return planned[admin.UncleanElection]{
+		plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[admin.UncleanElection], error) {
+			return p.ElectUnclean(ctx, set)
+		},
+		show: func(result admin.UncleanElection) error {
+			if result.RestoreErr != nil {
+				a.note("the replica order was not restored, so the preferred leaders have changed: %s", result.RestoreErr)
+				if result.Partitions == nil { // the election has failed too
+					return nil
+				}
+			}
+			return electionListing.show(a, result.Partitions)
+		},
+	}.run(ctx, a)
 }
