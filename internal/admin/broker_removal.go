@@ -13,15 +13,18 @@ import (
 	"ottla/internal/base/humanize"
 )
 
-// A BrokerRemoval is the plan to unregister a broker that is stopped and has no replicas.
-type BrokerRemoval struct{ id int32 }
+// A RemovedBroker is a broker that the cluster has forgotten, or with DryRun would forget.
+type RemovedBroker struct {
+	ID     int32 `json:"id"`
+	DryRun bool  `json:"dry_run,omitempty"`
+}
 
-// PlanBrokerRemoval checks that a broker can be removed. It returns an error if the broker has
-// replicas, or is running.
-func PlanBrokerRemoval(ctx context.Context, c *Cluster, id int32) (BrokerRemoval, error) {
-	m, err := c.admin.Metadata(ctx)
+// RemoveBroker plans to unregister a broker. It returns an error if the broker has replicas, or is
+// running.
+func (p *Planner) RemoveBroker(ctx context.Context, id int32) (*Plan[[]RemovedBroker], error) {
+	m, err := p.c.admin.Metadata(ctx)
 	if err != nil {
-		return BrokerRemoval{}, Failed("fetch metadata", err, "", "")
+		return nil, Failed("fetch metadata", err, "", "")
 	}
 	held := 0
 	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
@@ -32,18 +35,26 @@ func PlanBrokerRemoval(ctx context.Context, c *Cluster, id int32) (BrokerRemoval
 	what := fmt.Sprintf("remove broker %d", id)
 	switch {
 	case held > 0:
-		return BrokerRemoval{}, Failed(what, fmt.Errorf("it has %s", humanize.Plural(held, "replica")), "", fmt.Sprintf("ottla broker drain %d moves them to the others", id))
+		return nil, Failed(what, fmt.Errorf("it has %s", humanize.Plural(held, "replica")), "", fmt.Sprintf("ottla broker drain %d moves them to the others", id))
 	case slices.Contains(m.Brokers.NodeIDs(), id):
-		return BrokerRemoval{}, Failed(what, errors.New("it is running, and would register again"), "", "stop it first")
+		return nil, Failed(what, errors.New("it is running, and would register again"), "", "stop it first")
 	}
-	return BrokerRemoval{id}, nil
+	plan := &Plan[[]RemovedBroker]{Result: []RemovedBroker{{id, true}}, Preview: Preview{
+		Action: what, Warnings: []string{fmt.Sprintf("the cluster forgets broker %d, and no longer reports that it is missing", id)},
+	}}
+	plan.Apply = func(ctx context.Context) ([]RemovedBroker, error) {
+		if err := p.c.unregister(ctx, what, id); err != nil {
+			return nil, err
+		}
+		return []RemovedBroker{{ID: id}}, nil
+	}
+	return plan, nil
 }
 
-// RemoveBroker deletes a broker's registration from the cluster's metadata.
-func RemoveBroker(ctx context.Context, c *Cluster, plan BrokerRemoval) error {
-	what := fmt.Sprintf("remove broker %d", plan.id)
+// unregister deletes a broker's registration from the cluster's metadata.
+func (c *Cluster) unregister(ctx context.Context, what string, id int32) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
-	req.BrokerID = plan.id
+	req.BrokerID = id
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return Failed(what, err, "", "")

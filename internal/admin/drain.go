@@ -92,6 +92,28 @@ func PlanDrain(ctx context.Context, c *Cluster, id int32, includeOffline bool) (
 	return plan, nil
 }
 
+// Drain plans the moves of [PlanDrain]. Those of offline partitions are refused, unless opts.NoWait
+// is set.
+func (p *Planner) Drain(ctx context.Context, id int32, opts ReassignOptions) (*Plan[ReassignResult], error) {
+	drain, err := PlanDrain(ctx, p.c, id, opts.NoWait)
+	if err != nil {
+		return nil, err
+	}
+	what := fmt.Sprintf("%s away from broker %d", humanize.Plural(len(drain.Moves), "replica"), id)
+	plan := &Plan[ReassignResult]{
+		Preview: Preview{Action: "move " + what, Effects: []string{"moves " + what}, Refusal: drain.Skipped,
+			Warnings: []string{"the broker gets no new replicas until the drain is undone, and moved replicas do not return"}},
+		Apply: func(ctx context.Context) (ReassignResult, error) { return Drain(ctx, p.c, drain, opts) },
+	}
+	for _, m := range drain.Moves {
+		plan.Result.Partitions = append(plan.Result.Partitions, MovedPartition{Topic: m.Topic, Partition: m.Partition, Brokers: m.To, Result: "would move"})
+		// The target is left out: it depends on all other replicas of the cluster.
+		plan.RestOn("", m.Topic, m.Partition, m.From)
+	}
+	plan.RestOn("the broker has started or stopped, or its partitions have other replicas", drain.running)
+	return plan, nil
+}
+
 // Drain cordons the broker, so that it gets no new replicas, and moves its replicas as [Reassign]
 // does. The error includes plan.Skipped, because the broker is not empty then.
 func Drain(ctx context.Context, c *Cluster, plan DrainPlan, opts ReassignOptions) (ReassignResult, error) {

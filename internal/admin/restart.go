@@ -71,6 +71,29 @@ func PlanRestart(ctx context.Context, c *Cluster) (RestartPlan, error) {
 	return plan, nil
 }
 
+// Restart plans the rolling restart of [PlanRestart]. It returns a [*RestartError] if the cluster
+// is not healthy. options says how the nodes are restarted.
+func (p *Planner) Restart(ctx context.Context, options func([]RestartedNode) (RestartOptions, error)) (*Plan[[]RestartedNode], error) {
+	restart, err := PlanRestart(ctx, p.c)
+	if err != nil {
+		return nil, err
+	}
+	opts, err := options(restart.Nodes)
+	plan := &Plan[[]RestartedNode]{
+		Preview: Preview{Action: "restart " + humanize.Plural(len(restart.Nodes), "node") + ", one after the other", Warnings: []string{"the clients of each node lose their connections"}},
+		Apply:   func(ctx context.Context) ([]RestartedNode, error) { return Restart(ctx, p.c, restart, opts) },
+	}
+	if single := restart.Unreplicated; len(single) > 0 {
+		plan.Notef("offline while their only broker restarts: %s, such as %s", humanize.Plural(len(single), "partition"), single[0])
+	}
+	for _, n := range restart.Nodes {
+		n.DryRun = true
+		plan.Result = append(plan.Result, n)
+		plan.RestOn("the nodes, their order or the partitions with one replica have changed", n.ID, n.Address(), len(restart.Unreplicated))
+	}
+	return plan, cmp.Or(err, restart.Blocked)
+}
+
 func unreplicated(topics kadm.TopicDetails) (single []string) {
 	for _, t := range topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {

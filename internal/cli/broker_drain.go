@@ -2,14 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
 func (a *app) brokerDrain() *cobra.Command {
@@ -34,43 +32,31 @@ func (a *app) brokerDrain() *cobra.Command {
 			if how.Throttle, err = parseThrottle(rate); err != nil {
 				return err
 			}
+			if !undo {
+				return a.drain(ctx, id, a.withMoveNotes(how))
+			}
 			client, err := a.dial(ctx)
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			if undo && a.dryRun {
+			if a.dryRun {
 				a.note("dry run: nothing changed")
 				return nil
 			}
-			if undo {
-				err := admin.Uncordon(ctx, a.ask(client), id)
-				if err == nil {
-					a.note("broker %d gets new replicas again; moved replicas do not return", id)
-				}
-				return err
+			if err = admin.Uncordon(ctx, a.ask(client), id); err == nil {
+				a.note("broker %d gets new replicas again; moved replicas do not return", id)
 			}
-			return a.drain(ctx, a.ask(client), id, how)
+			return err
 		},
 	})
 }
 
-func (a *app) drain(ctx context.Context, c *admin.Cluster, id int32, how admin.ReassignOptions) error {
-	plan, err := admin.PlanDrain(ctx, c, id, how.NoWait)
-	if err != nil {
-		return err
-	}
-	if a.dryRun {
-		a.note("dry run: nothing changed")
-		var rows []admin.MovedPartition
-		for _, m := range plan.Moves {
-			rows = append(rows, admin.MovedPartition{Topic: m.Topic, Partition: m.Partition, Brokers: m.To, Result: "would move"})
-		}
-		return errors.Join(movedListing.show(a, rows), plan.Skipped)
-	}
-	agreed, err := a.confirm(fmt.Sprintf("move %s away from broker %d", humanize.Plural(len(plan.Moves), "replica"), id))
-	if err != nil || !agreed {
-		return err
-	}
-	return a.showReassigned(admin.Drain(ctx, c, plan, a.withMoveNotes(how)))
+func (a *app) drain(ctx context.Context, id int32, how admin.ReassignOptions) error {
+	return planned[admin.ReassignResult]{
+		plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[admin.ReassignResult], error) {
+			return p.Drain(ctx, id, how)
+		},
+		show: func(result admin.ReassignResult) error { return a.showReassigned(result, nil) },
+	}.run(ctx, a)
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -10,31 +9,27 @@ import (
 	"ottla/internal/admin"
 )
 
-// A RemovedBroker is a broker that the cluster has forgotten.
-type RemovedBroker struct {
-	ID int32 `json:"id"`
-}
-
 func (a *app) brokerRemove() *cobra.Command {
 	return a.leaf(leaf{
 		use: "remove ID", short: "Unregister a broker that is drained and stopped.",
 		example: "ottla broker remove 4",
-		args:    cobra.ExactArgs(1), result: []RemovedBroker{},
+		args:    cobra.ExactArgs(1), result: []admin.RemovedBroker{},
 		flags: a.changes,
-		run: a.withNode(func(ctx context.Context, client *kgo.Client, id int32) error {
-			c := a.ask(client)
-			plan, err := admin.PlanBrokerRemoval(ctx, c, id)
+		run: func(ctx context.Context, args []string) error {
+			id, err := nodeID(args[0])
 			if err != nil {
 				return err
 			}
-			agreed, err := a.confirm(fmt.Sprintf("remove broker %d", id))
-			if err != nil || !agreed {
-				return err
-			}
-			if err := admin.RemoveBroker(ctx, c, plan); err != nil {
-				return err
-			}
-			return lines(a, []RemovedBroker{{id}}, func(b RemovedBroker) (string, string) { return number(b.ID), fmt.Sprintf("removed broker %d", b.ID) })
-		}),
+			return planned[[]admin.RemovedBroker]{
+				plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.RemovedBroker], error) {
+					return p.RemoveBroker(ctx, id)
+				},
+				show: func(removed []admin.RemovedBroker) error {
+					return lines(a, removed, func(b admin.RemovedBroker) (string, string) {
+						return number(b.ID), a.tense("removed", "would remove") + " broker " + number(b.ID)
+					})
+				},
+			}.run(ctx, a)
+		},
 	})
 }

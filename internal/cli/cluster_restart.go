@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 	"ottla/internal/base/sleep"
 	"ottla/internal/cli/localcluster"
 )
@@ -64,53 +64,31 @@ func (a *app) clusterRestart() *cobra.Command {
 					a.bootstrap = local.Bootstrap()
 				}
 			}
-			client, err := a.dial(ctx)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			c := a.ask(client)
-			plan, err := admin.PlanRestart(ctx, c)
-			if err != nil {
-				return err
-			}
-			if single := plan.Unreplicated; len(single) > 0 {
-				a.note("offline while their only broker restarts: %s, such as %s", humanize.Plural(len(single), "partition"), single[0])
-			}
-			opts := admin.RestartOptions{RestartNode: a.restartByCommand(command), Timeout: nodeTimeout}
-			if local != nil {
-				if opts.RestartNode, err = a.restartLocally(local, dir, plan.Nodes); err != nil {
-					return err
+			return a.restart(ctx, func(nodes []admin.RestartedNode) (opts admin.RestartOptions, err error) {
+				opts = admin.RestartOptions{RestartNode: a.restartByCommand(command), Timeout: nodeTimeout, Progress: func(i int, n admin.RestartedNode) {
+					a.note("restarting node %d of %d: %d", i+1, len(nodes), n.ID)
+				}}
+				if local != nil {
+					opts.RestartNode, err = a.restartLocally(local, dir, nodes)
 				}
-			}
-			return a.restart(ctx, c, plan, opts)
+				return opts, err
+			})
 		},
 	})
 }
 
-// restart confirms a plan, runs it, and prints the nodes that have restarted.
-func (a *app) restart(ctx context.Context, c *admin.Cluster, plan admin.RestartPlan, opts admin.RestartOptions) error {
-	if plan.Blocked != nil {
-		return &conditionError{plan.Blocked.Error()}
-	}
-	agreed, err := a.confirm(fmt.Sprintf("restart %s, one after the other", humanize.Plural(len(plan.Nodes), "node")))
-	if a.dryRun {
-		for i := range plan.Nodes {
-			plan.Nodes[i].DryRun = true
-		}
-		return lines(a, plan.Nodes, restartedLine)
-	}
-	if err != nil || !agreed {
-		return err
-	}
-	opts.Progress = func(i int, n admin.RestartedNode) {
-		a.note("restarting node %d of %d: %d", i+1, len(plan.Nodes), n.ID)
-	}
-	restarted, err := admin.Restart(ctx, c, plan, opts)
+// restart carries out the plan, and prints the nodes that have restarted.
+func (a *app) restart(ctx context.Context, options func([]admin.RestartedNode) (admin.RestartOptions, error)) error {
+	err := planned[[]admin.RestartedNode]{
+		plan: func(p *admin.Planner, _ *kgo.Client) (*admin.Plan[[]admin.RestartedNode], error) {
+			return p.Restart(ctx, options)
+		},
+		show: func(nodes []admin.RestartedNode) error { return lines(a, nodes, restartedLine) },
+	}.run(ctx, a)
 	if errors.As(err, new(*admin.RestartError)) {
-		err = &conditionError{err.Error()}
+		return &conditionError{err.Error()}
 	}
-	return errors.Join(err, lines(a, restarted, restartedLine))
+	return err
 }
 
 // A restartFunc is an [admin.RestartOptions.RestartNode].
