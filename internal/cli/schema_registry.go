@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/schemas"
-	"ottla/internal/base/humanize"
 )
 
 func (a *app) schemaRegistry() *cobra.Command {
@@ -220,58 +220,22 @@ func writeHunks(w io.Writer, lines []schemas.Line) {
 	}
 }
 
-// A DeletedSchemas says what `schema delete` has deleted.
-type DeletedSchemas struct {
-	Subject   string  `json:"subject"`
-	Versions  []int32 `json:"versions"`
-	Permanent bool    `json:"permanent"`
-}
-
 func (a *app) schemaDelete() *cobra.Command {
 	var version versionFlag
 	var permanent bool
 	return a.schemaLeaf(leaf{
 		use: "delete SUBJECT", short: "Soft-delete a subject or one version, so that its records can still be decoded, or delete it permanently.",
 		example: "ottla schema delete orders-value --version 3\nottla schema delete orders-value --permanent",
-		args:    cobra.ExactArgs(1), result: DeletedSchemas{},
+		args:    cobra.ExactArgs(1), result: schemas.Deletion{},
 		flags: func(f *pflag.FlagSet) {
 			f.Var(&version, "version", "only this `version`: a number or latest")
 			f.BoolVar(&permanent, "permanent", false, "delete permanently, also what is soft-deleted; asks first")
 			a.changes(f)
 		},
-	}, func(ctx context.Context, r *schemas.Registry, args []string) (err error) {
-		d := DeletedSchemas{Subject: args[0], Permanent: permanent}
-		if err := r.RefuseAlias(ctx, d.Subject); err != nil { // before the question
-			return err
+	}, func(ctx context.Context, r *schemas.Registry, args []string) error {
+		plan := func() (*admin.Plan[schemas.Deletion], error) {
+			return r.PlanDeletion(ctx, args[0], int32(version), permanent)
 		}
-		if version == 0 {
-			d.Versions, err = r.Numbers(ctx, d.Subject, permanent)
-		} else {
-			var v schemas.Version
-			v, err = r.Version(ctx, d.Subject, int32(version))
-			d.Versions, version = []int32{v.Number}, versionFlag(v.Number)
-		}
-		if err != nil {
-			return err
-		}
-		what, how := fmt.Sprintf("%s of %s", humanize.Plural(len(d.Versions), "version"), d.Subject), "softly"
-		if version != 0 {
-			what = fmt.Sprintf("version %d of %s", version, d.Subject)
-		}
-		if permanent {
-			how = "permanently"
-			a.note("deletes %s permanently; records with a schema that no other subject has can then no longer be decoded", what)
-		} else if a.dryRun {
-			a.note("deletes %s softly", what)
-		}
-		if permanent || a.dryRun {
-			if agreed, err := a.confirm("delete " + what + " permanently"); err != nil || !agreed {
-				return err
-			}
-		}
-		if err := r.Delete(ctx, d.Subject, int32(version), permanent); err != nil {
-			return err
-		}
-		return a.showLine(d, d.Subject, "deleted "+what+" "+how)
+		return carryOut(ctx, a, plan, nil, func(p *admin.Preview, d schemas.Deletion) error { return a.showLine(d, d.Subject, a.summary(p)) })
 	})
 }
