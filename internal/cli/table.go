@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/tables"
 	"ottla/internal/protocol"
 )
@@ -23,17 +24,43 @@ func (a *app) withTables(run func(ctx context.Context, c *tables.Client, args []
 	})
 }
 
-// withTable is withTables for a command about one table. A topic stands for its default table name.
+// withTable is withTables for a command about one table.
 func (a *app) withTable(run func(ctx context.Context, c *tables.Client, t *tables.Table) error) func(context.Context, []string) error {
 	return a.withTables(func(ctx context.Context, c *tables.Client, args []string) error {
-		t, err := c.Describe(ctx, protocol.TableName(args[0]))
+		t, err := findTable(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
-		if args[0] != t.Name && args[0] != t.Topic { // a.b and a-b have the same default
-			return usagef("there is no table %s; did you mean %s, of topic %s?", args[0], t.Name, t.Topic)
-		}
 		return run(ctx, c, &t)
+	})
+}
+
+// findTable describes a table. A topic stands for its default table name.
+func findTable(ctx context.Context, c *tables.Client, name string) (tables.Table, error) {
+	t, err := c.Describe(ctx, protocol.TableName(name))
+	if err == nil && name != t.Name && name != t.Topic { // a.b and a-b have the same default
+		err = usagef("there is no table %s; did you mean %s, of topic %s?", name, t.Name, t.Topic)
+	}
+	return t, err
+}
+
+// changeTable returns the run function of a command that carries out the plan for one table.
+// complete adds to the result, by the table afterwards; it may be nil.
+func (a *app) changeTable(plan func(context.Context, *tables.Client, *tables.Table) (*tables.Plan, error), complete func(*TableChanged, *tables.Table)) func(context.Context, []string) error {
+	return a.withTables(func(ctx context.Context, c *tables.Client, args []string) error {
+		return carryOut(ctx, a, func() (*tables.Plan, error) {
+			t, err := findTable(ctx, c, args[0])
+			if err != nil {
+				return nil, err
+			}
+			return plan(ctx, c, &t)
+		}, nil, func(p *admin.Preview, after tables.Table) error {
+			changed := TableChanged{Name: after.Name, DryRun: a.dryRun}
+			if complete != nil && !a.dryRun {
+				complete(&changed, &after)
+			}
+			return a.showLine(changed, changed.Name, a.summary(p))
+		})
 	})
 }
 
@@ -52,6 +79,7 @@ type TableChanged struct {
 	Name             string `json:"name"`
 	Location         string `json:"location,omitempty" doc:"of a deleted table's files"`
 	MetadataLocation string `json:"metadata_location,omitempty" doc:"a deleted table's last metadata file in the built-in catalog"`
+	DryRun           bool   `json:"dry_run,omitempty"`
 }
 
 func (a *app) tablePause() *cobra.Command {
@@ -67,14 +95,6 @@ func (a *app) tablePause() *cobra.Command {
 	})
 }
 
-// tableRemedies are the flags of `table resume`, with what each does.
-var tableRemedies = map[protocol.TableRemedy]string{
-	protocol.AcceptGap:        "continue without the records or tombstones that were deleted unread",
-	protocol.AcceptDivergence: "keep the rows of records that the topic has lost, and continue",
-	protocol.AcceptRollback:   "write the records after the table's current snapshot again",
-	protocol.SkipRecord:       "skip the record that cannot be applied, or accept rows that differ from the source",
-}
-
 func (a *app) tableResume() *cobra.Command {
 	given := map[protocol.TableRemedy]*bool{}
 	return a.leaf(leaf{
@@ -82,68 +102,35 @@ func (a *app) tableResume() *cobra.Command {
 		example: "ottla table resume events\nottla table resume events --accept-gap",
 		args:    cobra.ExactArgs(1), complete: a.completeTables, result: TableChanged{},
 		flags: func(f *pflag.FlagSet) {
-			for remedy, effect := range tableRemedies {
+			for remedy, effect := range tables.Remedies {
 				given[remedy] = f.Bool(string(remedy), false, effect)
 			}
 			a.changes(f)
 		},
-		run: a.withTable(func(ctx context.Context, c *tables.Client, t *tables.Table) error {
+		run: a.changeTable(func(ctx context.Context, c *tables.Client, t *tables.Table) (*tables.Plan, error) {
 			var chosen protocol.TableRemedy
 			for remedy, set := range given {
 				if *set && chosen != "" {
-					return usagef("a pause has one remedy; see: ottla table describe %s", t.Name)
+					return nil, usagef("a pause has one remedy; see: ottla table describe %s", t.Name)
 				} else if *set {
 					chosen = remedy
 				}
 			}
-			return a.resumeTable(ctx, c, t, chosen)
-		}),
+			return c.PlanResume(ctx, t, chosen)
+		}, nil),
 	})
-}
-
-func (a *app) resumeTable(ctx context.Context, c *tables.Client, t *tables.Table, remedy protocol.TableRemedy) error {
-	if err := c.Resume(ctx, t, remedy, true); err != nil {
-		return err
-	}
-	if t.State != tables.Paused {
-		return a.showLine(TableChanged{Name: t.Name}, t.Name, "table "+t.Name+" is not paused")
-	}
-	if t.Cause != protocol.TableByUser {
-		a.note("table %s is %s", t.Name, tableState(t))
-	}
-	if remedy != "" || a.dryRun {
-		if agreed, err := a.confirm(tableRemedies[remedy]); err != nil || !agreed {
-			return err
-		}
-	} else if t.Cause != protocol.TableByUser {
-		a.note("it pauses again if the cause remains. %s", t.Advice)
-	}
-	if err := c.Resume(ctx, t, remedy, false); err != nil {
-		return err
-	}
-	return a.showLine(TableChanged{Name: t.Name}, t.Name, "resumed table "+t.Name)
 }
 
 func (a *app) tableDelete() *cobra.Command {
 	return a.leaf(leaf{
 		use: "delete NAME", short: "Stop writing a table, and remove it from the built-in catalog; its files stay.", example: "ottla table delete events",
 		args: cobra.ExactArgs(1), complete: a.completeTables, result: TableChanged{}, flags: a.changes,
-		run: a.withTable(func(ctx context.Context, c *tables.Client, t *tables.Table) error {
-			if agreed, err := a.confirm("delete table " + t.Name + " of topic " + t.Topic); err != nil || !agreed {
-				return err
-			}
-			last, err := c.Delete(ctx, t.Name, false)
-			if err != nil {
-				return err
-			}
-			if last.MetadataLocation != "" {
+		run: a.changeTable(func(ctx context.Context, c *tables.Client, t *tables.Table) (*tables.Plan, error) {
+			return c.PlanDeletion(ctx, t)
+		}, func(changed *TableChanged, last *tables.Table) {
+			if changed.Location, changed.MetadataLocation = last.Location, last.MetadataLocation; last.MetadataLocation != "" {
 				a.note("another catalog can register it by %s", last.MetadataLocation)
 			}
-			stays := "its files stay in " + last.Location
-			if last.Catalog != "" {
-				stays = "it stays in the catalog " + last.Catalog + "; drop it there before you use the name again"
-			}
-			return a.showLine(TableChanged{t.Name, last.Location, last.MetadataLocation}, t.Name, "deleted table "+t.Name+"; "+stays)
 		}),
 	})
 }

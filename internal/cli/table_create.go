@@ -170,26 +170,12 @@ func (a *app) tableUpdate() *cobra.Command {
 			settings.define(f)
 			a.changes(f)
 		},
-		run: a.withTable(func(ctx context.Context, c *tables.Client, t *tables.Table) error {
+		run: a.changeTable(func(ctx context.Context, c *tables.Client, t *tables.Table) (*tables.Plan, error) {
 			spec := t.Spec
 			if err := settings.apply(&spec); err != nil {
-				return err
+				return nil, err
 			}
-			if spec == t.Spec {
-				return a.showLine(TableChanged{Name: t.Name}, t.Name, "table "+t.Name+" is unchanged")
-			}
-			if err := c.Update(ctx, spec, true); err != nil {
-				return err
-			}
-			if losses := tables.Losses(t.Spec, spec); len(losses) > 0 || a.dryRun {
-				if agreed, err := a.confirm("update table " + t.Name + ", so that " + strings.Join(losses, " and ")); err != nil || !agreed {
-					return err
-				}
-			}
-			if err := c.Update(ctx, spec, false); err != nil {
-				return err
-			}
-			return a.showLine(TableChanged{Name: t.Name}, t.Name, "updated table "+t.Name)
-		}),
+			return c.PlanUpdate(ctx, t, spec)
+		}, nil),
 	})
 }

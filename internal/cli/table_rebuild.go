@@ -21,35 +21,20 @@ func (a *app) tableRebuild() *cobra.Command {
 			f.BoolVar(&cancel, "cancel", false, "drop the new rows, and continue with the old ones")
 			a.changes(f)
 		},
-		run: a.withTable(func(ctx context.Context, c *tables.Client, t *tables.Table) error {
+		run: a.changeTable(func(ctx context.Context, c *tables.Client, t *tables.Table) (*tables.Plan, error) {
 			switch {
 			case finish && cancel:
-				return usagef("choose one of --finish and --cancel")
-			case finish && !t.Rebuilding:
-				return a.showLine(TableChanged{Name: t.Name}, t.Name, "table "+t.Name+" is not being rebuilt")
+				return nil, usagef("choose one of --finish and --cancel")
 			case finish:
-				return a.rebuildTable(ctx, c, t, protocol.FinishRebuild, "replace the rows of table "+t.Name+" with those that were sent since its rebuild began", "finishing the rebuild of")
+				return c.PlanRebuild(ctx, t, protocol.FinishRebuild)
 			case cancel:
-				return a.rebuildTable(ctx, c, t, protocol.CancelRebuild, "cancel the rebuild of table "+t.Name, "cancelled the rebuild of")
+				return c.PlanRebuild(ctx, t, protocol.CancelRebuild)
 			}
-			return a.rebuildTable(ctx, c, t, protocol.RebuildTable, "rebuild table "+t.Name+"; readers get no new changes until that ends", "rebuilding")
+			return c.PlanRebuild(ctx, t, protocol.RebuildTable)
+		}, func(_ *TableChanged, after *tables.Table) {
+			if after.Advice != "" {
+				a.note("%s", after.Advice)
+			}
 		}),
 	})
-}
-
-func (a *app) rebuildTable(ctx context.Context, c *tables.Client, t *tables.Table, op protocol.TableOp, question, done string) error {
-	if _, err := c.Rebuild(ctx, op, t.Name, true); err != nil {
-		return err
-	}
-	if agreed, err := a.confirm(question); err != nil || !agreed {
-		return err
-	}
-	after, err := c.Rebuild(ctx, op, t.Name, false)
-	if err != nil {
-		return err
-	}
-	if after.Advice != "" {
-		a.note("%s", after.Advice)
-	}
-	return a.showLine(TableChanged{Name: t.Name}, t.Name, done+" table "+t.Name)
 }

@@ -60,8 +60,9 @@ type Table struct {
 	LagCause      string                 `json:"lag_cause,omitempty" doc:"if rewriting keeps it from its interval"`
 	Columns       []protocol.TableColumn `json:"columns,omitempty" doc:"only of one table, and with the permission to read it"`
 
-	Spec    protocol.TableSpec `json:"-"`
-	version int64
+	Spec      protocol.TableSpec `json:"-"`
+	version   int64
+	rebuildID int64
 }
 
 // The states of a table.
@@ -71,11 +72,22 @@ const (
 	Paused  = "paused"
 )
 
+// Condition returns the table's state, and whether it is being rebuilt or inexact.
+func (t *Table) Condition() string {
+	switch {
+	case t.Rebuilding:
+		return t.State + ", rebuilding"
+	case t.Inexact:
+		return t.State + ", inexact"
+	}
+	return t.State
+}
+
 func tableOf(d *protocol.DescribedTable) Table {
 	spec, place, status := d.Table.Spec, d.Table.Placement, d.Status
 	t := Table{
 		Name: spec.Name, ID: d.Table.ID, Topic: spec.Topic, TopicDeleted: !d.HasTopic, Mode: spec.Mode, Subject: spec.Subject, SourceTable: spec.SourceTable,
-		IntervalMillis: spec.Interval().Milliseconds(), Upkeep: spec.Upkeep, Spec: spec, version: d.Table.Version,
+		IntervalMillis: spec.Interval().Milliseconds(), Upkeep: spec.Upkeep, Spec: spec, version: d.Table.Version, rebuildID: d.Table.Rebuild.ID,
 		Catalog: place.Catalog, Namespace: place.Namespace, Location: place.Location, MetadataLocation: d.Table.Pointer,
 		State: Running, Writer: d.Writer, Rows: status.Rows, Files: status.Files, Bytes: status.Bytes, Lag: status.LagRecords, LagSeconds: -1,
 	}

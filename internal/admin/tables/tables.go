@@ -78,19 +78,6 @@ func (c *Client) Pause(ctx context.Context, name string) error {
 	return err
 }
 
-// Resume ends a pause. A remedy, which may be empty, answers only the pause that t shows: it is
-// refused if it does not fit the cause, or if the table has paused again since.
-func (c *Client) Resume(ctx context.Context, t *Table, remedy protocol.TableRemedy, dryRun bool) error {
-	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.ResumeTable, Spec: t.Spec, Remedy: remedy, TableVersion: t.version, ValidateOnly: dryRun})
-	return err
-}
-
-// Delete removes a table from the cluster and its built-in catalog, and returns it as it was last.
-// Its files stay, and so does its entry in an external catalog.
-func (c *Client) Delete(ctx context.Context, name string, dryRun bool) (Table, error) {
-	return c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.DeleteTable, Spec: protocol.TableSpec{Name: name}, ValidateOnly: dryRun})
-}
-
 func (c *Client) alter(ctx context.Context, req *protocol.AlterTableRequest) (Table, error) {
 	t, _, err := c.send(ctx, req)
 	return t, err
