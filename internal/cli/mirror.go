@@ -3,18 +3,15 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
-	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
 	"ottla/internal/base/topicpartition"
-	"ottla/internal/protocol"
 )
 
 func (a *app) mirrors() *cobra.Command {
@@ -54,6 +51,7 @@ func (a *app) completeMirrors(ctx context.Context, prefix string) []string {
 type MirrorChanged struct {
 	Name    string              `json:"name"`
 	Skipped []mirrors.Partition `json:"skipped,omitempty" doc:"with resume --skip-deleted, the partitions that have discarded their logs"`
+	DryRun  bool                `json:"dry_run,omitempty"`
 }
 
 func (a *app) mirrorPause() *cobra.Command {
@@ -80,37 +78,12 @@ func (a *app) mirrorResume() *cobra.Command {
 			a.changes(f)
 		},
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {
-			m, err := c.Describe(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			result := MirrorChanged{Name: m.Name}
-			if skipDeleted {
-				if result.Skipped = m.Skippable(); len(result.Skipped) == 0 {
-					a.note("no partition is known to lack records that the source has deleted")
-				}
-			}
-			if len(result.Skipped) > 0 || a.dryRun {
-				if agreed, err := a.confirmSkip(result.Skipped); err != nil || !agreed {
-					return err
-				}
-			}
-			if err := c.Resume(ctx, m.Name, result.Skipped); err != nil {
-				return err
-			}
-			return a.showLine(result, m.Name, "resumed mirror "+m.Name)
+			plan := func() (*admin.Plan[[]mirrors.Partition], error) { return c.Resumption(ctx, args[0], skipDeleted) }
+			return carryOut(ctx, a, plan, nil, func(p *admin.Preview, skipped []mirrors.Partition) error {
+				return a.showLine(MirrorChanged{args[0], skipped, a.dryRun}, args[0], a.summary(p))
+			})
 		}),
 	})
-}
-
-func (a *app) confirmSkip(partitions []mirrors.Partition) (bool, error) {
-	var offsets int64
-	for i, p := range partitions {
-		if offsets += p.End - p.Start; i < listedRows {
-			a.note("%s discards %s, and continues at the source's log start", partitionName(p.Topic, p.Partition), offsetRange(p.Start, p.End))
-		}
-	}
-	return a.confirm(fmt.Sprintf("discard up to %s in %s here", humanize.Plural(offsets, "record"), humanize.Plural(len(partitions), "partition")))
 }
 
 func (a *app) mirrorDelete() *cobra.Command {
@@ -119,47 +92,20 @@ func (a *app) mirrorDelete() *cobra.Command {
 		example: "ottla mirror delete old\nottla mirror delete old --dry-run",
 		args:    cobra.ExactArgs(1), complete: a.completeMirrors, result: MirrorChanged{}, flags: a.changes,
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {
-			plan, err := c.PlanFailover(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			question := "delete mirror " + plan.Mirror
-			if !plan.Stopped && len(plan.Partitions) > 0 {
-				a.note("mirror %s still copies, so it fails over first: %s", plan.Mirror, failoverCost(plan))
-				a.note("its topics become writable, and cannot follow the source again; the planned switch is: %s", quote.Command("ottla mirror promote", "", plan.Mirror))
-				question = "fail over and " + question
-			}
-			if agreed, err := a.confirm(question); err != nil || !agreed {
-				return err
-			}
-			if slices.ContainsFunc(plan.Partitions, func(p mirrors.Partition) bool { return p.Phase != protocol.PhaseStopped }) {
-				done, err := c.FailOver(ctx, plan, a.noteWaiting())
-				if err != nil {
-					return err
+			plan := func() (*admin.Plan[mirrors.Deletion], error) { return c.Deletion(ctx, args[0], a.noteWaiting()) }
+			return carryOut(ctx, a, plan, nil, func(p *admin.Preview, d mirrors.Deletion) error {
+				if d.Failover != nil && !a.quiet {
+					a.writeLosses(quote.Lines(a.err), *d.Failover)
 				}
-				if !a.quiet {
-					a.writeLosses(quote.Lines(a.err), done)
+				if d.Failed {
+					return nil
 				}
-			}
-			if err := c.Delete(ctx, plan.Mirror); err != nil {
-				return err
-			}
-			return a.showLine(MirrorChanged{Name: plan.Mirror}, plan.Mirror, "deleted mirror "+plan.Mirror+"; its topics stay")
+				return a.showLine(MirrorChanged{Name: args[0], DryRun: a.dryRun}, args[0], a.summary(p))
+			})
 		}),
 	})
 }
 
 func partitionName(topic string, partition int32) string {
 	return topicpartition.ByName{Topic: topic, Partition: partition}.String()
-}
-
-// offsetRange names the offsets from first up to end.
-func offsetRange(first, end int64) string {
-	switch end - first {
-	case 0:
-		return "no offsets"
-	case 1:
-		return "offset " + offset(first)
-	}
-	return "offsets " + offset(first) + " to " + offset(end-1)
 }

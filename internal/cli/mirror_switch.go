@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirrors"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/quote"
@@ -100,55 +101,29 @@ func (a *app) mirrorFailover() *cobra.Command {
 		example: "ottla mirror failover east --dry-run\nottla mirror failover east --yes -o json >failover.json",
 		args:    cobra.ExactArgs(1), complete: a.completeMirrors, result: MirrorFailedOver{}, flags: a.changes,
 		run: a.withMirrors(func(ctx context.Context, c *mirrors.Client, args []string) error {
-			f, err := c.PlanFailover(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			partitions := humanize.Plural(len(f.Partitions), "partition")
-			if !f.Stopped && !a.dryRun {
-				if !a.yes {
-					a.note("%s", failoverCost(f))
-					for _, flaw := range f.Flaws() {
-						a.note("warning: %s", flaw)
-					}
+			plan := func() (*admin.Plan[mirrors.Failover], error) { return c.Failover(ctx, args[0], a.noteWaiting()) }
+			return carryOut(ctx, a, plan, nil, func(_ *admin.Preview, f mirrors.Failover) error {
+				if a.dryRun {
+					c.FindTorn(ctx, &f, a.noteWaiting())
 				}
-				if agreed, err := a.confirm(fmt.Sprintf("stop mirror %s for good, and make %s writable", f.Mirror, partitions)); err != nil || !agreed {
-					return err
-				}
-			}
-			headline := fmt.Sprintf("would fail over mirror %s, and make %s writable", f.Mirror, partitions)
-			if a.dryRun {
-				c.FindTorn(ctx, &f, a.noteWaiting())
-			} else {
-				if f, err = c.FailOver(ctx, f, a.noteWaiting()); err != nil {
-					return err
-				}
-				headline = fmt.Sprintf("failed over mirror %s: %s writable", f.Mirror, humanize.PluralOf(len(f.Partitions), "partition is", "partitions are"))
-			}
-			if f.Stopped {
-				headline = "mirror " + f.Mirror + " had stopped already"
-			}
-			err = a.showOne(MirrorFailedOver{f, a.dryRun}, f.Mirror, func(w io.Writer) {
-				fmt.Fprintln(w, headline)
-				a.writeLosses(w, f)
+				return a.showFailover(f)
 			})
-			a.note("warning: offsets that are kept outside this cluster, as in Flink's checkpoints, may lie beyond the end here; new records get those offsets, and such a consumer skips them")
-			return err
 		}),
 	})
 }
 
-// failoverCost says in one line what a failover would lose.
-func failoverCost(f mirrors.Failover) string {
-	return fmt.Sprintf("%s; %s aborted", missingRecords(f), humanize.PluralOf(len(f.Transactions), "open transaction is", "open transactions are"))
-}
-
-func missingRecords(f mirrors.Failover) string {
-	line := humanize.PluralOf(f.Missing, "record is", "records are") + " known to be missing, and the source may have got more since it was last seen"
-	if f.Unknown > 0 {
-		line += "; its end is unknown in " + humanize.Plural(f.Unknown, "partition")
+func (a *app) showFailover(f mirrors.Failover) error {
+	headline := a.tense(fmt.Sprintf("failed over mirror %s: %s writable", f.Mirror, humanize.PluralOf(len(f.Partitions), "partition is", "partitions are")),
+		fmt.Sprintf("would fail over mirror %s, and make %s writable", f.Mirror, humanize.Plural(len(f.Partitions), "partition")))
+	if f.Stopped {
+		headline = "mirror " + f.Mirror + " had stopped already"
 	}
-	return line
+	err := a.showOne(MirrorFailedOver{f, a.dryRun}, f.Mirror, func(w io.Writer) {
+		fmt.Fprintln(w, headline)
+		a.writeLosses(w, f)
+	})
+	a.note("warning: offsets that are kept outside this cluster, as in Flink's checkpoints, may lie beyond the end here; new records get those offsets, and such a consumer skips them")
+	return err
 }
 
 var abortedListing = listing[mirrors.Transaction]{
@@ -163,7 +138,7 @@ var abortedListing = listing[mirrors.Transaction]{
 
 // writeLosses prints the partitions that lack records, and the transactions that are aborted.
 func (a *app) writeLosses(w io.Writer, f mirrors.Failover) {
-	fmt.Fprintln(w, missingRecords(f))
+	fmt.Fprintln(w, f.MissingRecords())
 	lacking := slices.DeleteFunc(slices.Clone(f.Partitions), func(p mirrors.Partition) bool { return p.Lag == 0 })
 	slices.SortStableFunc(lacking, func(a, b mirrors.Partition) int { return cmp.Compare(b.Lag, a.Lag) })
 	mirroredPartitionListing.shortTable(a, w, lacking)

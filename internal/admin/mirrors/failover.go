@@ -28,9 +28,13 @@ func (c *Client) PlanFailover(ctx context.Context, name string) (Failover, error
 	if err != nil {
 		return Failover{}, err
 	}
-	plan := newFailover(&m, m.State.IsStopped())
+	return c.failoverOf(ctx, &m), nil
+}
+
+func (c *Client) failoverOf(ctx context.Context, m *Mirror) Failover {
+	plan := newFailover(m, m.State.IsStopped())
 	c.listOpen(ctx, &plan)
-	return plan, nil
+	return plan
 }
 
 // FailOver stops the copying, and waits until the open transactions are aborted and the topics are
