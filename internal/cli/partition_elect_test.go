@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/internal/cli"
 	"ottla/test/testnode"
 )
 
 // TestElectLongestLog: an administrator has any replica lead that is left. That is the one with the
-// newest records, not the first, which in a reassignment is a new and empty one.
+// newest records, not the first, which in a reassignment is a new and empty one. If a better one
+// starts while the question is open, nothing is elected.
 func TestElectLongestLog(t *testing.T) {
 	free := listen(t)
 	controller := free.Addr().String()
@@ -59,7 +61,14 @@ func TestElectLongestLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(2)
-	start(3)
+	s := &site{T: t, broker: brokers[2]}
+	s.await("partition elect t --unclean --dry-run", "broker 2 has the best log; records from offset 1 on")
+	s.expect("partition elect t:0,7 --unclean --dry-run", cli.ExitNotFound, "t-7: UNKNOWN_TOPIC_OR_PARTITION")
+	s.expect("partition elect t --unclean", cli.ExitUsage, "needs --yes")
+	s.expect("partition elect t --unclean", cli.ExitDone, "(?s)out of date.*broker 3 has the best log.*nothing changed", after(func() {
+		start(3)
+		s.await("partition elect t --unclean --dry-run", "broker 3 has the best log")
+	}), no)
 	for _, b := range brokers[2:] { // the command chooses among the replicas that it finds running
 		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
 		if err != nil {

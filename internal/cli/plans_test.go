@@ -11,11 +11,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
@@ -29,7 +31,8 @@ type kindOfChange struct {
 	name        string
 	setUp       []string // command lines; see [site.do]
 	command     string
-	route, body string // of the console
+	route, body string // of the console; empty if it has no such change
+	property    string // of the broker, key=value
 	file        string // for apply; empty if files cannot declare the change
 	asks        bool
 	says        string // matches the plan in each front end
@@ -43,7 +46,10 @@ const (
 	withGroup   = withRecords + " && group seek g t --to-offset 1 --yes"
 	withLetters = "topic create t dlq.w -p 1 && config set group w errors.deadletterqueue.topic.name=dlq.w && group seek w t --queue --to-earliest && " +
 		"produce dlq.w -H __dlq.errors.group=w -H __dlq.errors.topic=t"
-	readsT = `{"permission":"ALLOW","principal":"User:bob","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}`
+	withTable    = withRecords + " && table create t --mode debezium"
+	withMirror   = "source topic create t -p 1 && source produce t && mirror create m --source SOURCE --topics t --sync-interval 200ms"
+	withRegistry = "ottla.schema.registry.listener=127.0.0.1:0"
+	readsT       = `{"permission":"ALLOW","principal":"User:bob","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}`
 )
 
 var kindsOfChange = []kindOfChange{
@@ -76,6 +82,8 @@ var kindsOfChange = []kindOfChange{
 		probe: "partition list t -o name", want: "t-2", meanwhile: "topic add-partitions t --to 2 --yes"},
 	{name: "a topic goes", setUp: []string{withRecords, "topic create stays"}, command: "topic delete t", route: "topics/t/delete", body: `{"name":"t"}`, file: "topics: {stays: {}}",
 		asks: true, says: "up to 3 records", probe: "topic list -o name", want: `\Astays\n\z`, meanwhile: "topic delete t --yes && topic create t -p 1"},
+	{name: "a transactional topic goes", setUp: []string{"topic create t stays -p 1 && begin && begin"}, command: "topic delete t", route: "topics/t/delete", body: `{"name":"t"}`, file: "topics: {stays: {}}",
+		asks: true, says: "it has up to 3 records", probe: "topic list -o name", want: `\Astays\n\z`}, // a committed record, its marker, and one beyond the last stable offset
 	{name: "a move", setUp: []string{withRecords}, command: "partition move t:0 --to 1", route: "topics/t/reassignments", body: `{"partitions":[0],"brokers":[1]}`, says: "has no effect"},
 	{name: "a reset", setUp: []string{withGroup}, command: "group seek g --all-topics --to-latest", route: "groups/g/seek", body: `{"to":"latest"}`, asks: true, says: "skips up to 2 records",
 		probe: "group describe g -o jsonl", want: `"committed":3`, meanwhile: "group seek g t --to-earliest --yes"},
@@ -103,6 +111,36 @@ var kindsOfChange = []kindOfChange{
 	{name: "a new password", setUp: []string{"user create bob"}, command: "user password bob", route: "users/bob/password", body: `{"password":"x"}`, says: "old password cannot connect"},
 	{name: "a user goes", setUp: []string{"user create bob"}, command: "user delete bob", route: "users/bob/delete", body: `{"name":"bob"}`, file: "users: {console: {}}",
 		asks: true, says: "no longer authenticate", probe: "user list -o name", want: `\Aconsole\n\z`},
+	{name: "the user * goes", setUp: []string{"user create bob && scram *"}, command: "user delete *", route: "users/*/delete", body: `{"name":"*"}`, file: "users: {console: {}, bob: {}}",
+		asks: true, says: "no longer authenticate", probe: "user list -o name", want: `\Abob\nconsole\n\z`},
+	{name: "the user .. goes", setUp: []string{"user create bob && user create .."}, command: "user delete ..", route: "users/,../delete", body: `{"name":".."}`, file: "users: {console: {}, bob: {}}",
+		asks: true, says: "no longer authenticate", probe: "user list -o name", want: `\Abob\nconsole\n\z`},
+	// Only the command line has these.
+	{name: "a trim", setUp: []string{withRecords}, command: "topic trim t --all", asks: true, says: "DATA LOSS: .*up to 3 records of t",
+		probe: "consume t -e", want: `\A\z`, meanwhile: "topic delete t --yes && " + withRecords},
+	{name: "offsets go", setUp: []string{withGroup, "topic create u -p 1 && group seek g u --to-earliest"}, command: "group delete-offsets g t", asks: true, says: "deletes 1 committed offset of group g",
+		probe: "group delete-offsets g t --dry-run", want: "no committed offsets", meanwhile: "group seek g t --to-earliest --yes"},
+	{name: "a hanging transaction", property: "transaction.partition.verification.enable=false", setUp: []string{withRecords, "hang 9000"}, command: "txn hanging --older-than 0s --abort",
+		asks: true, says: "producer 9000 in t-0, from offset 3 on", probe: "consume t -e", want: `\Aa\nb\nc\n\z`, meanwhile: "hang 9001"},
+	{name: "a preferred election", setUp: []string{withRecords}, command: "partition elect t", says: "preferred leader of 0 partitions"},
+	{name: "an unclean election that is not needed", setUp: []string{withRecords}, command: "partition elect t --unclean", says: "^t +0 +not needed"},
+	{name: "a subject goes softly", property: withRegistry, setUp: []string{"register a"}, command: "schema delete s", says: "^would delete 1 version of s softly", probe: "schema list --deleted", want: "deleted"},
+	{name: "a subject goes", property: withRegistry, setUp: []string{"register a"}, command: "schema delete s --permanent", asks: true, says: "DATA LOSS: .*no longer be decoded",
+		probe: "schema list --deleted", want: "no subjects", meanwhile: "schema delete s --permanent --yes && register b"},
+	{name: "the latest version goes", property: withRegistry, setUp: []string{"register a"}, command: "schema delete s --version latest --permanent", asks: true,
+		says: "deletes version 1 of s permanently", meanwhile: "register b"},
+	{name: "a table goes", setUp: []string{withTable}, command: "table delete t", asks: true, says: "leaves the built-in catalog",
+		probe: "table list", want: "no tables", meanwhile: "table delete t --yes && table create t"},
+	{name: "a table's retention falls", setUp: []string{withRecords, "table create t"}, command: "table update t --retention 7d", asks: true, says: "DATA LOSS: rows that are older than 7 days",
+		probe: "table describe t -o jsonl", want: `"interval_ms":30000.*"retention_ms":604800000`, meanwhile: "table update t --interval 30s"},
+	{name: "a rebuild ends", setUp: []string{withTable, "table rebuild t --yes"}, command: "table rebuild t --finish", asks: true, says: "DATA LOSS: the rows are replaced",
+		probe: "table describe t", want: "until the rebuild has read the topic", meanwhile: "table rebuild t --yes"},
+	{name: "a table resumes", setUp: []string{withTable, "table pause t"}, command: "table resume t", says: "^would resume table t", probe: "table list", want: "running"},
+	{name: "a mirror goes", setUp: []string{withMirror}, command: "mirror delete m", asks: true, says: "DATA LOSS: mirror m still copies",
+		probe: "mirror list -o json", want: `^\[\]`, meanwhile: "mirror pause m"},
+	{name: "a failover", setUp: []string{withMirror}, command: "mirror failover m", asks: true, says: "DATA LOSS: .* known to be missing",
+		probe: "mirror list", want: "failed-over", meanwhile: "mirror pause m"},
+	{name: "a mirror resumes", setUp: []string{withMirror, "mirror pause m"}, command: "mirror resume m", says: "^would resume mirror m", probe: "mirror list", want: "mirroring"},
 	// The commands of these have no plan: see withoutPlan.
 	{name: "a topic comes", route: "topics", body: `{"name":"t","partitions":2,"configs":{"retention.ms":"1d"}}`, says: "for 1 day", probe: "topic list", want: "^t +2 "},
 	{name: "a record", setUp: []string{withRecords}, route: "topics/t/records", body: `{"key":"it's","value":"$x"}`, says: "of 6 bytes", probe: "consume t -e -o jsonl", want: `"key":"it's","value":"\$x"`},
@@ -114,14 +152,22 @@ type site struct {
 	*testing.T
 	broker *ottla.Broker
 	writer *kgo.Client // of the open transaction
+	source string      // the address of a second cluster
 }
 
-func newSite(t *testing.T, setUp ...string) *site {
-	s := &site{T: t, broker: startBroker(t, ottla.Config{Properties: map[string]string{
+func newSite(t *testing.T, setUp ...string) *site { return newSiteWith(t, "", setUp...) }
+
+// newSiteWith also sets a property of the broker, unless that is empty.
+func newSiteWith(t *testing.T, property string, setUp ...string) *site {
+	properties := map[string]string{
 		"ottla.console.listener": "127.0.0.1:0", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users": "User:ANONYMOUS;User:console;User:root", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1",
 		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
-	}})}
+	}
+	if key, value, ok := strings.Cut(property, "="); ok {
+		properties[key] = value
+	}
+	s := &site{T: t, broker: startBroker(t, ottla.Config{Properties: properties})}
 	if code, said := s.run(strings.NewReader("secret\n"), false, "user", "create", "console", "--password-stdin"); code != 0 {
 		t.Fatal(said)
 	}
@@ -137,10 +183,12 @@ func (s *site) run(in io.Reader, terminal bool, args ...string) (code int, said 
 
 // do runs command lines, which && may join, and waits until the broker knows their changes. produce
 // writes three records, "produce old" one of the year 2020, and "begin" starts a transaction.
+// "hang ID" leaves a hanging one, "register FIELD" adds a version to subject s, and "scram NAME"
+// creates a user as Kafka's tools do. A line after "source" runs in the cluster at SOURCE.
 func (s *site) do(lines ...string) {
 	s.Helper()
 	for line := range strings.SplitSeq(strings.Join(lines, " && "), " && ") {
-		in, args := "a\nb\nc\n", strings.Fields(line)
+		in, args := "a\nb\nc\n", strings.Fields(strings.ReplaceAll(line, "SOURCE", s.source))
 		switch {
 		case line == "":
 			continue
@@ -149,6 +197,23 @@ func (s *site) do(lines ...string) {
 			continue
 		case line == "produce old":
 			in, args = `{"key":"k","value":"v","timestamp":"2020-01-01T00:00:00Z"}`, strings.Fields("produce t -i jsonl")
+		case args[0] == "hang":
+			producer, _ := strconv.ParseInt(args[1], 10, 64)
+			if err := hang(s.broker.Addr(), "t", 0, producer); err != nil {
+				s.Fatal(err)
+			}
+			continue
+		case args[0] == "scram":
+			s.scram(args[1])
+			continue
+		case args[0] == "register":
+			in = `{"type":"record","name":"R","fields":[{"name":"` + args[1] + `","type":"int","default":0}]}`
+			args = strings.Fields("schema register s - --type avro --timeout 1m")
+		case args[0] == "source":
+			if s.source == "" {
+				s.source = startForGroups(s.T)
+			}
+			args = append(args[1:], "-b", s.source)
 		case args[0] == "produce":
 			args = append(args, "-k", "k")
 		}
@@ -165,6 +230,18 @@ func (s *site) sync() {
 	mark := fmt.Sprint(time.Now().UnixNano())
 	s.run(nil, false, "config", "set", "client-metrics", "sync", "metrics="+mark)
 	s.await("config get client-metrics sync", mark)
+}
+
+func (s *site) scram(name string) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.broker.Addr()))
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer client.Close()
+	altered, err := kadm.NewClient(client).AlterUserSCRAMs(s.Context(), nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "x"}})
+	if err != nil || altered.Error() != nil {
+		s.Fatal(err, altered.Error())
+	}
 }
 
 func (s *site) begin() {
@@ -315,7 +392,10 @@ func (s *site) byPrintedCommand(k kindOfChange) {
 func TestChangesArePlannedOnce(t *testing.T) {
 	t.Parallel()
 	for _, k := range kindsOfChange {
-		ways := map[string]func(*site){"console": func(s *site) { s.byConsole(k) }, "printed": func(s *site) { s.byPrintedCommand(k) }}
+		ways := map[string]func(*site){}
+		if k.route != "" {
+			ways["console"], ways["printed"] = func(s *site) { s.byConsole(k) }, func(s *site) { s.byPrintedCommand(k) }
+		}
 		if k.command != "" {
 			ways["command"] = func(s *site) { s.byCommand(k, cli.ExitDone, strings.Fields(k.command)...) }
 		}
@@ -335,7 +415,7 @@ func TestChangesArePlannedOnce(t *testing.T) {
 		for way, change := range ways {
 			t.Run(k.name+"/"+way, func(t *testing.T) {
 				t.Parallel()
-				s := newSite(t, k.setUp...)
+				s := newSiteWith(t, k.property, k.setUp...)
 				if change(s); k.probe != "" {
 					s.await(k.probe, k.want)
 				}
@@ -382,6 +462,7 @@ func TestTrafficVoidsNoPlan(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"config set cluster log.retention.ms=1m": "log.retention.ms",
+		"topic trim t --all":                     `RECORDS\nt +0 +0 +3 +3\n\z`, // it ends where it was shown to
 	} {
 		s := newSite(t, "topic create t u -p 2 && produce t -p 0")
 		in := answers{func() string {
@@ -432,14 +513,21 @@ var withoutPlan = map[string]string{
 	"it is an ordinary client":                            `bench consume, bench e2e, bench produce, consume, produce`,
 	"it only adds or pauses": `balance pause, mirror create, mirror pause, mirrors/{name}/pause, quorum add, schema import, schema register, schema resume,
 		table create, table pause, topic copy, topic create`,
-	"it removes only what the topic's settings already let compaction remove":         `topic compact`,
-	"it sets a rule for later changes, and can be undone":                             `policy set, policy unset, schema config, schema mode`,
-	"a broker validates it; what follows from the source is known only to the mirror": `mirror update`,
-	"only the command line has it, with a preview and a question of its own": `balance run, broker drain, broker remove, cluster restart, cluster upgrade, group delete-offsets,
-		log accept-loss, log adopt, log discard, log forget-store, log free, log quarantine discard, log repair, log reset-start, log restore-meta, mirror delete,
-		mirror failover, mirror promote, mirror resume, mirror reverse, partition elect, profile delete, quorum forget-vote, quorum recover, quorum remove, restore,
-		schema delete, table delete, table rebuild, table resume, table update, tier restore, tier undelete, topic trim, txn hanging`,
-	"its plan needs several nodes: see TestSetReplicationFactor": `topic set-replication-factor`,
+	"it removes only what the topic's settings already let compaction remove":                              `topic compact`,
+	"it sets a rule for later changes, and can be undone":                                                  `policy set, policy unset, schema config, schema mode`,
+	"a broker validates it; what follows from the source is known only to the mirror":                      `mirror update`,
+	"it deletes a file of this machine, which its question names":                                          `profile delete`,
+	"it works on a stopped node's files, and holds their lock from the preview on":                         `log forget-store, log free, log reset-start, quorum forget-vote, quorum recover`,
+	"it works on a stopped node's files, and changes only those that it has named":                         `log adopt, log restore-meta`,
+	"it works on a stopped node's files, and searches them again while it repairs them":                    `log repair`,
+	"it works on a node's files, and only on the ranges or files that it has listed":                       `log accept-loss, log discard, log quarantine discard`,
+	"it has a plan type of its own in admin/mirrors, and refuses if the source has moved since":            `mirror promote, mirror reverse`,
+	"it has a plan type of its own in admin/restore, and deletes only a topic that is still empty":         `restore, tier restore`,
+	"it only brings records back, in the partitions that it has counted":                                   `tier undelete`,
+	"it keeps all records, and its moves follow the load, so a second plan would differ":                   `balance run`,
+	"it raises exactly the levels that it has shown, and the controller validates them":                    `cluster upgrade`,
+	"it names the voter by its directory id, so it cannot remove a successor":                              `quorum remove`,
+	"its plan needs several nodes: see TestSetReplicationFactor, TestDrainAndRemove, TestRestartIsPlanned": `topic set-replication-factor, broker drain, broker remove, cluster restart`,
 }
 
 // TestEveryChangeHasAPlan fails for a new command, or a new route that is no GET, until it has a

@@ -37,21 +37,29 @@ func hangs(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: hangs TOPIC")
 	}
+	ts.Check(hang(ts.Getenv("OTTLA_BOOTSTRAP_SERVER"), args[0], 1, 9000))
+}
+
+func hang(address, topic string, partition int32, producer int64) error {
 	old := kversion.Stable()
 	old.SetMaxKeyVersion(int16(kmsg.Produce), 11) // later ones add the partition
-	cl, err := kgo.NewClient(kgo.SeedBrokers(ts.Getenv("OTTLA_BOOTSTRAP_SERVER")), kgo.MaxVersions(old))
-	ts.Check(err)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MaxVersions(old))
+	if err != nil {
+		return err
+	}
 	defer cl.Close()
-	b := record.NewBuilder(nil, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: 9000}})
+	b := record.NewBuilder(nil, record.BatchOptions{Flags: record.FlagTransactional, Producer: &record.ProducerState{ID: producer}})
 	b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("ghost")})
 	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition, p.Records = 1, b.Bytes()
+	p.Partition, p.Records = partition, b.Bytes()
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.TransactionID = -1, 10_000, kmsg.StringPtr("ghost")
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: args[0], Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	resp, err := cl.Broker(1).Request(ctx, req)
-	ts.Check(err)
-	ts.Check(kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 }
