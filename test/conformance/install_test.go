@@ -143,8 +143,9 @@ func buildLibrdkafka(ctx context.Context, dir, scratch string) error {
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join(crate, "vendor", "rdkafka-sys", "librdkafka"))); err != nil {
 		return err
 	}
-	// The package's files come without the permission to run its scripts.
-	if err := in(dir, "sh", "-c", "chmod +x configure lds-gen.py tests/*.sh && ./configure"); err != nil {
+	// The package's files come without the permission to run its scripts. Debian's RapidJSON, which
+	// a test needs, has an error in an unused template, and GCC reports those since version 15.
+	if err := in(dir, "sh", "-c", "chmod +x configure lds-gen.py tests/*.sh && ./configure --CXXFLAGS=-Wno-template-body"); err != nil {
 		return err
 	}
 	if err := in(dir, "make", "-j2", "libs"); err != nil {
