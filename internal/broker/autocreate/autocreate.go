@@ -80,6 +80,8 @@ func (a *Creator) Create(ctx context.Context, topics []kmsg.CreateTopicsRequestT
 func (a *Creator) create(ctx context.Context, topics []kmsg.CreateTopicsRequestTopic) []kmsg.CreateTopicsResponseTopic {
 	ctx, cancel := context.WithTimeout(ctx, creationWait)
 	defer cancel()
+	// These clients try again, so a timeout serves them better than a topic that they cannot write.
+	_ = a.view.Await(ctx, func(img *metadata.Image) bool { return !a.hasNewcomers(img) })
 	return a.CreateTopics(ctx, &kmsg.CreateTopicsRequest{Version: createTopicsVersion, Topics: topics, TimeoutMillis: int32(creationWait.Milliseconds())}).Topics
 }
 

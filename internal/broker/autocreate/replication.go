@@ -25,18 +25,26 @@ func (a *Creator) isForming(img *metadata.Image) bool {
 	return img.HasDefaultReplicas() && img.DefaultReplicas() < expected && time.Since(a.view.Began) < formationWait
 }
 
-// awaitBrokers delays a request that needs the default replication factor while the cluster is
-// forming, for at most half of its timeout.
+// hasNewcomers reports whether brokers of a new cluster have registered, and are about to be
+// unfenced. A topic would begin without them in its ISR, and refuse acks=all until they have joined.
+func (a *Creator) hasNewcomers(img *metadata.Image) bool {
+	if img.TopicCount() > 0 || time.Since(a.view.Began) >= formationWait {
+		return false
+	}
+	return slices.ContainsFunc(slices.Collect(img.Brokers()), func(b *metadata.Broker) bool { return b.Fenced })
+}
+
+// awaitBrokers delays a request while the cluster is forming, for at most half of its timeout. Only
+// the default replication factor waits for brokers that have not registered.
 func (a *Creator) awaitBrokers(ctx context.Context, req *kmsg.CreateTopicsRequest) {
-	byDefault := func(t kmsg.CreateTopicsRequestTopic) bool {
+	byDefault := !a.view.Static.IsSet(config.DefaultFactorKey) && slices.ContainsFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
 		return t.ReplicationFactor == -1 && len(t.ReplicaAssignment) == 0
-	}
-	if a.view.Static.IsSet(config.DefaultFactorKey) || !slices.ContainsFunc(req.Topics, byDefault) {
-		return
-	}
+	})
 	ctx, cancel := context.WithTimeout(ctx, min(formationWait-time.Since(a.view.Began), time.Duration(req.TimeoutMillis)*time.Millisecond/2))
 	defer cancel()
-	_ = a.view.Await(ctx, func(img *metadata.Image) bool { return !a.isForming(img) }) // or else the topics grow later
+	_ = a.view.Await(ctx, func(img *metadata.Image) bool { // or else the topics grow later
+		return !a.hasNewcomers(img) && !(byDefault && a.isForming(img))
+	})
 }
 
 // factorKey returns the setting that has the replication factor of a topic which is created

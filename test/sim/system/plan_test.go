@@ -50,7 +50,7 @@ type args []string
 
 // The arguments of the lines that are not steps.
 const (
-	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults unset logins members registry metrics sources"
+	clusterUsage = "name brokers controllers combined disks rtt link fsync stray dns defaults unset forming logins members registry metrics sources"
 	topicUsage   = "name replicas partitions keys segment padded shrinks epoch"
 )
 

@@ -81,6 +81,9 @@ func execute(t *testing.T, p plan) {
 	defer x.end()
 
 	first := x.runs[0]
+	if !p.cluster.bool("forming") {
+		first.awaitFirstStart()
+	}
 	for _, spec := range p.topics {
 		first.topics[spec.text("name")] = newTopic(first, spec)
 		for _, r := range x.runs[1:] {
@@ -111,6 +114,17 @@ func execute(t *testing.T, p plan) {
 		}
 	}
 	first.logf("%s", first.history.summary())
+}
+
+// awaitFirstStart waits until all nodes serve. A replica that a plan assigns to a broker before
+// that would be missing without a fault.
+func (r *run) awaitFirstStart() {
+	_ = r.retry("start", func() error {
+		if i := slices.IndexFunc(r.machines, func(m *machine) bool { return m.node() == nil }); i >= 0 {
+			return fmt.Errorf("node %d has not started", r.machines[i].id)
+		}
+		return nil
+	})
 }
 
 // inPhases calls each phase for all clusters before the next, until the execution ends.
