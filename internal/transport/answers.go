@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"crypto/tls"
 	"errors"
 	"io"
 	"slices"
@@ -45,7 +44,7 @@ type answers struct {
 func (a *answers) init(c *Conn) {
 	a.conn, a.wake, a.shorter = c, a.news, make(chan struct{}, 1)
 	a.out.conn, a.out.stall = c.nc, c.server.options.MaxIdle
-	_, a.out.secure = c.nc.(*tls.Conn)
+	a.out.cipher = cipherOf(c.nc)
 }
 
 func (a *answers) empty() bool {

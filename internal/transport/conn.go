@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -112,6 +113,15 @@ func (c *Conn) Usage() *usage.Meter { return &c.usage }
 
 // RemoteAddr returns the address of the client.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
+
+// Err returns an error if the connection has ended, or the client has closed it. It asks the system,
+// since nothing is read while a request is handled.
+func (c *Conn) Err() error {
+	if c.frames.socket.hungUp() {
+		return io.EOF
+	}
+	return c.ctx.Err()
+}
 
 // Software returns the client's library as its last ApiVersions named it (KIP-511), or empty
 // strings. Only a Handler may call it, while it handles a request of this connection.

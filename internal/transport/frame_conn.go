@@ -18,9 +18,6 @@ const (
 	flushAt = 64 << 10
 	// sendStep is the most that one call sends.
 	sendStep = 256 << 10
-	// secureStep is the same with TLS, where a write that has timed out cannot continue. It is the
-	// size of one record.
-	secureStep = 16 << 10
 )
 
 // A FrameConn is what a [FrameWriter] writes its frame to. Small pieces are gathered;
@@ -28,10 +25,12 @@ const (
 // WriteFrame only.
 type FrameConn struct {
 	conn     net.Conn
-	secure   bool          // conn has TLS
+	cipher   *cipherConn   // below conn; nil without TLS
 	stall    time.Duration // for how long the client may read nothing; see Options.MaxIdle
 	deadline time.Time     // of the writes to conn
 	buf      *buffer       // nil while there is nothing to send
+	slot     *slot         // during WriteFrame
+	writing  bytesSource   // during writeConn
 	usual    int           // bytes that are likely to be gathered in buf next
 
 	held int64      // bytes of the budget that are released when the gathered answers have left
@@ -78,25 +77,16 @@ func (w *FrameConn) SendFrom(src Source, off, n int64) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	for n > 0 {
-		var sent int64
-		var err error
-		if w.secure {
-			sent, err = src.SendTo((*steppedWriter)(w), off, min(n, sendStep))
-		} else {
-			w.idle.begin(time.Now(), int(w.held))
-			sent, err = w.step(func() (int64, error) { return src.SendTo(w.conn, off, min(n, sendStep)) })
-			w.idle.end()
-		}
-		if err != nil {
-			return err
-		}
-		if sent == 0 {
-			return io.ErrUnexpectedEOF // the file is shorter than the frame says
-		}
-		off, n = off+sent, n-sent
+	return w.send(src, off, n)
+}
+
+// Keep counts n bytes against the budget of requests until the frame has left. They are the memory
+// of a frame that may be long under way.
+func (w *FrameConn) Keep(n int) {
+	if s := w.slot; n > minReservation && !s.req.Conn.ofNode() {
+		s.frame.claim.keepAnswer(int64(n))
+		w.held += int64(n)
 	}
-	return nil
 }
 
 // answer writes the answer of s behind those gathered, and lets go of what the request held.
@@ -109,8 +99,11 @@ func (w *FrameConn) answer(s *slot) error {
 		s.release()
 		s.req.Conn.server.noteResponse(&s.req, nil)
 		w.frameSince.Store(time.Now().UnixNano())
-		defer w.frameSince.Store(0)
-		return r.WriteFrame(w)
+		w.slot = s
+		err := r.WriteFrame(w)
+		w.slot = nil
+		w.frameSince.Store(0)
+		return err
 	case kmsg.Response:
 		if s.req.ErrorCode == 0 {
 			s.req.ErrorCode = errorCodeOf(r)
@@ -169,40 +162,66 @@ func (w *FrameConn) free() {
 	}
 }
 
-// writeConn writes p, which may take as long as the client keeps taking some of it. If others wait
-// for the memory that the answers hold, a client that is slow to take sendStep bytes has to give
-// way: see Server.closeSlowest.
+// A bytesSource is a [Source] in memory.
+type bytesSource []byte
+
+func (b *bytesSource) SendTo(w io.Writer, off, n int64) (int64, error) {
+	sent, err := w.Write((*b)[off : off+n])
+	return int64(sent), err
+}
+
 func (w *FrameConn) writeConn(p []byte) error {
-	most := sendStep
-	if w.secure {
-		most = secureStep
-	}
+	w.writing = p
+	defer func() { w.writing = nil }()
+	return w.send(&w.writing, 0, int64(len(p)))
+}
+
+// send may take as long as the client keeps taking some of the bytes. If others wait for the memory
+// that the answers hold, a client that is slow to take sendStep bytes has to give way: see
+// Server.closeSlowest.
+func (w *FrameConn) send(src Source, off, n int64) error {
 	defer w.idle.end()
-	for left := int64(0); len(p) > 0; { // bytes until the client has made progress
+	for left := int64(0); n > 0; { // bytes until the client has made progress
 		if left <= 0 {
 			w.idle.begin(time.Now(), int(w.held))
 			left = sendStep
 		}
-		n, err := w.step(func() (int64, error) {
-			n, err := w.conn.Write(p[:min(len(p), most)])
-			return int64(n), err
-		})
+		var sent int64
+		var err error
+		if w.cipher != nil {
+			sent, err = w.sendEncrypted(src, off, min(n, sendStep))
+		} else {
+			sent, err = w.step(func() (int64, error) { return src.SendTo(w.conn, off, min(n, sendStep)) })
+		}
 		if err != nil {
 			return err
 		}
-		p, left = p[n:], left-n
+		if sent == 0 {
+			return io.ErrUnexpectedEOF // the file is shorter than the frame says
+		}
+		off, n, left = off+sent, n-sent, left-sent
 	}
 	return nil
 }
 
-// A steppedWriter writes to the connection by writeConn.
-type steppedWriter FrameConn
-
-func (w *steppedWriter) Write(p []byte) (int, error) {
-	if err := (*FrameConn)(w).writeConn(p); err != nil {
-		return 0, err
+// sendEncrypted sends up to n bytes over TLS, and returns how many.
+func (w *FrameConn) sendEncrypted(src Source, off, n int64) (int64, error) {
+	c := w.cipher
+	n = c.gather(n)
+	defer c.end()
+	n, err := src.SendTo(w.conn, off, n)
+	for sent := 0; err == nil; {
+		rest := c.unsent(sent)
+		if len(rest) == 0 {
+			break
+		}
+		_, err = w.step(func() (int64, error) {
+			n, err := c.Conn.Write(rest)
+			sent += n
+			return int64(n), err
+		})
 	}
-	return len(p), nil
+	return n, err
 }
 
 // step calls write, which returns how many bytes it has written to the connection. A timeout is an
@@ -219,7 +238,7 @@ func (w *FrameConn) step(write func() (int64, error)) (int64, error) {
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return n, err
-	case n > 0 && !w.secure:
+	case n > 0:
 		return n, nil
 	}
 	return n, refuse(reasonStalledReader, "the client has read nothing of its response for %s (connections.max.idle.ms)", w.stall)

@@ -73,8 +73,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// A Listener says what the connections accepted from one net.Listener are for. If that gives out
-// *tls.Conn, each connection's own reader does the handshake; sendfile is used on plain TCP only.
+// A Listener says what the connections accepted from one net.Listener are for.
 type Listener struct {
 	Name string            // such as PLAINTEXT, a label of metrics
 	Kind protocol.Listener // which APIs it serves
@@ -85,6 +84,9 @@ type Listener struct {
 	// IsNode reports whether a peer at an internal listener is a node, once it is known who it is.
 	// Others draw from the clients' part of the budget. Nil: all are.
 	IsNode func(*auth.Session) bool
+	// Secure returns a listener that gives out the connections of another as *tls.Conn; nil without
+	// TLS. Each connection's own reader does the handshake. sendfile is used on plain TCP only.
+	Secure func(net.Listener) net.Listener
 	// Logins say how clients log in; nil if the listener has no SASL.
 	Logins *Logins
 	// User returns the name of the user that a client is by its TLS certificate, or an empty one.
@@ -103,6 +105,7 @@ type Server struct {
 	limiter *limiter
 	hints   hints
 	writers writers
+	ciphers cipherMemory
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -125,6 +128,7 @@ func NewServer(options Options) *Server {
 		p.giveWay = func() { s.closeSlowest(p) }
 		p.reservations.giveWay = func() { s.closeSlowestReader(p) }
 	}
+	s.ciphers.limit = options.Budget.clients.capacity / cipherShare
 	s.writers.next = make(chan *answers)
 	s.mu.listeners = make(map[net.Listener]struct{})
 	s.mu.conns = make(map[*Conn]struct{})
@@ -141,6 +145,9 @@ func (s *Server) Serve(l net.Listener, as Listener) error {
 		return errors.Join(ErrClosed, l.Close())
 	}
 	defer s.wait.Done()
+	if as.Secure != nil {
+		l = as.Secure(cipherListener{l, &s.ciphers})
+	}
 	listener := &listener{Listener: as, connections: s.metrics.connections.WithLabelValues(as.Name)}
 	backoff := sleep.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {

@@ -77,7 +77,7 @@ func TestSlowReaderWithTLSGivesWay(t *testing.T) {
 			c := f.dialTLS(nil)
 			send(t, c, metadataRequest(1))
 			readers.Go(func() {
-				for err := error(nil); err == nil; _, err = io.ReadFull(c, make([]byte, secureStep)) {
+				for err := error(nil); err == nil; _, err = io.ReadFull(c, make([]byte, tlsRecord)) {
 					time.Sleep(patience / 4)
 				}
 			})

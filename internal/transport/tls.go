@@ -86,10 +86,21 @@ func refuseHandshake(err error, limit time.Duration) error {
 	return refuse("tls_handshake", "the TLS handshake fails: %w", err)
 }
 
+// cipherOf returns what is below the TLS of an accepted connection; nil if that has none.
+func cipherOf(c net.Conn) *cipherConn {
+	if secure, ok := c.(*tls.Conn); ok {
+		return secure.NetConn().(*cipherConn)
+	}
+	return nil
+}
+
 // plain returns the connection below TLS, or c itself.
 func plain(c net.Conn) net.Conn {
 	if secure, ok := c.(*tls.Conn); ok {
-		return secure.NetConn()
+		c = secure.NetConn()
+	}
+	if below, ok := c.(*cipherConn); ok {
+		return below.Conn
 	}
 	return c
 }

@@ -35,9 +35,10 @@ func startTLS(t *testing.T, h handlerFunc) *secureFixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secure := tls.NewListener(l, &tls.Config{
+	config := &tls.Config{
 		Certificates: f.certificates(authority.Subject{Name: "broker", Hosts: []string{"b"}}), ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: f.trusted,
-	})
+	}
+	secure := func(l net.Listener) net.Listener { return tls.NewListener(l, config) }
 	user := func(client tls.ConnectionState) (string, error) {
 		if len(client.PeerCertificates) == 0 {
 			return "", nil
@@ -48,7 +49,7 @@ func startTLS(t *testing.T, h handlerFunc) *secureFixture {
 		return "", errors.New("no rule fits")
 	}
 	go func() {
-		if err := f.Serve(secure, Listener{Name: "SSL", Kind: protocol.OnBroker, User: user}); !errors.Is(err, ErrClosed) {
+		if err := f.Serve(l, Listener{Name: "SSL", Kind: protocol.OnBroker, Secure: secure, User: user}); !errors.Is(err, ErrClosed) {
 			t.Errorf("Serve: %v", err)
 		}
 	}()

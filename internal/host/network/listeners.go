@@ -196,15 +196,14 @@ func (s *Listeners) Serve(kind protocol.Listener, start func(what string, task f
 		}
 		as := transport.Listener{Name: l.Name, Kind: kind, Internal: kind == protocol.OnController || s.isInterBroker(l.Name), Logins: s.o.Authenticator.Logins(l.Endpoint)}
 		as.IsNode = s.o.Authorizer.IsNode
-		accept := l.net
 		if keeper := s.o.Certificates.Keeper(l.Name); keeper != nil {
-			accept, as.Untrusted = keeper.Listen(accept), keeper.Untrusted
+			as.Secure, as.Untrusted = keeper.Listen, keeper.Untrusted
 			if l.SecurityProtocol == "SSL" { // else SASL says who a client is
 				as.User = func(client tls.ConnectionState) (string, error) { return keeper.Store().User(client) }
 			}
 		}
 		start("accept connections at "+l.Endpoint.String(), func(context.Context) error {
-			if err := s.Server.Serve(accept, as); !errors.Is(err, transport.ErrClosed) {
+			if err := s.Server.Serve(l.net, as); !errors.Is(err, transport.ErrClosed) {
 				return err
 			}
 			return nil
