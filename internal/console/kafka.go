@@ -1,6 +1,8 @@
 package console
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -127,13 +129,9 @@ func (m *kafkaMetric) series(from *dto.MetricFamily) (out []*dto.Metric) {
 		key = key[:0]
 		labels := make([]*dto.LabelPair, 0, len(names))
 		for _, name := range names {
-			ours, kafkas, renamed := strings.Cut(name, "=")
-			if !renamed {
-				kafkas = ours
-			}
-			value := label(s, ours)
-			labels = append(labels, &dto.LabelPair{Name: &kafkas, Value: &value})
-			key = append(append(key, value...), 0xff) // which is in no label
+			pair := labelAs(s, name)
+			labels = append(labels, pair)
+			key = append(append(key, pair.GetValue()...), 0xff) // which is in no label
 		}
 		if sum := sums[string(key)]; sum != nil {
 			add(sum, s)
@@ -145,6 +143,16 @@ func (m *kafkaMetric) series(from *dto.MetricFamily) (out []*dto.Metric) {
 		out = append(out, sum)
 	}
 	return out
+}
+
+// labelAs returns a label of a series, which is given as in kafkaMetric.labels. One that keeps its
+// name is shared with the series.
+func labelAs(s *dto.Metric, name string) *dto.LabelPair {
+	if i := slices.IndexFunc(s.Label, func(l *dto.LabelPair) bool { return l.GetName() == name }); i >= 0 {
+		return s.Label[i]
+	}
+	ours, kafkas, _ := strings.Cut(name, "=")
+	return &dto.LabelPair{Name: new(cmp.Or(kafkas, ours)), Value: new(label(s, ours))}
 }
 
 // selects reports whether a series passes m.where.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -13,12 +14,13 @@ import (
 	"ottla/internal/console/pages"
 )
 
-// maxScrapes is how many scrapes of one path may run at a time. Each collects all metrics.
+// maxScrapes is how many scrapes of one path may be under way. They collect one after the other,
+// since that takes some 15 times the memory of the response.
 const maxScrapes = 4
 
 // scrape answers with the series that the visitor may see. It needs Describe on the cluster.
 func scrape(from prometheus.Gatherer, logger *slog.Logger) http.Handler {
-	running := make(chan struct{}, maxScrapes)
+	running, collecting := make(chan struct{}, maxScrapes), make(chan struct{}, 1)
 	opts := promhttp.HandlerOpts{
 		ErrorHandling: promhttp.ContinueOnError, // one broken collector hides no other
 		ErrorLog:      slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
@@ -40,9 +42,23 @@ func scrape(from prometheus.Gatherer, logger *slog.Logger) http.Handler {
 		if !pages.SeesAll(rights) {
 			visible = visibleSeries{from, rights}
 		}
-		promhttp.HandlerFor(visible, opts).ServeHTTP(w, r)
+		response := heldBody{ResponseWriter: w} // a slow client does not keep the turn
+		collecting <- struct{}{}
+		func() {
+			defer func() { <-collecting }()
+			promhttp.HandlerFor(visible, opts).ServeHTTP(&response, r)
+		}()
+		_, _ = response.body.WriteTo(w) // the client has gone
 	})
 }
+
+// A heldBody keeps the body of a response in memory.
+type heldBody struct {
+	http.ResponseWriter
+	body bytes.Buffer
+}
+
+func (h *heldBody) Write(p []byte) (int, error) { return h.body.Write(p) }
 
 // visibleSeries gathers metrics for a visitor who may not describe all topics and groups.
 type visibleSeries struct {
