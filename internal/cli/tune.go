@@ -1,10 +1,17 @@
 package cli
 
 import (
+	"context"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strings"
+	"sync"
+	"time"
+
+	"ottla/internal/base/sleep"
 )
 
 // collectorHeadroom is how much garbage, in bytes, the Go runtime lets pile up at least before it
@@ -31,10 +38,47 @@ func tuneRuntime() (undo func()) {
 	if os.Getenv("GOMAXPROCS") == "" && before == cores {
 		runtime.GOMAXPROCS(cores + min(cores, spareProcessors))
 	}
+	ctx, stop := context.WithCancel(context.Background())
+	var releasing sync.WaitGroup
+	releasing.Go(func() { releaseMemory(ctx) })
 	return func() {
+		stop()
+		releasing.Wait()
 		runtime.GOMAXPROCS(before)
 		runtime.KeepAlive(headroom)
 	}
+}
+
+const (
+	// releaseAbove is how many bytes the heap may keep beyond its smallest size, and releaseEvery
+	// how often that is checked.
+	releaseAbove, releaseEvery = 32 << 20, 5 * time.Second
+	// releaseShare is the most of the time that those collections may take: one in so many.
+	releaseShare = 200
+)
+
+// releaseMemory gives the memory of a burst back to the page cache, until ctx ends. A sync.Pool lets
+// go of its buffers at the second collection without their use, and a broker that has calmed down
+// allocates so little that Go would collect only every two minutes.
+func releaseMemory(ctx context.Context) {
+	least, collections := uint64(math.MaxUint64), uint64(0)
+	for wait := time.Duration(0); sleep.For(ctx, wait) == nil; {
+		kept, now := heapState()
+		if least, wait = min(least, kept), releaseEvery; now == collections && kept > least+releaseAbove {
+			began := time.Now()
+			debug.FreeOSMemory()
+			wait = max(wait, releaseShare*time.Since(began))
+			_, now = heapState()
+		}
+		collections = now
+	}
+}
+
+// heapState returns the bytes that the heap has of the system, and the number of collections.
+func heapState() (bytes, collections uint64) {
+	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64() - s[1].Value.Uint64(), s[2].Value.Uint64()
 }
 
 // runtimePercent is how much of a node's memory the Go runtime may take. The rest is for the
