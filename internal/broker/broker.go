@@ -26,6 +26,7 @@ import (
 	"ottla/internal/broker/report"
 	"ottla/internal/broker/symptoms"
 	"ottla/internal/broker/tablehost"
+	"ottla/internal/capacity"
 	"ottla/internal/controller/client"
 	"ottla/internal/coordinator"
 	"ottla/internal/host/localapi"
@@ -131,8 +132,9 @@ type Broker struct {
 	sentOffsets sync.Map     // of each *transport.Conn of a consumer, its *sentOffsets
 	maxRanges   int          // of records that a Fetch response may have; each keeps a segment open
 	moreRanges  atomic.Int64 // of the responses to consumers, beyond the first range of each
-	rackAware   bool         // see IsRackAware
-	rack        string       // broker.rack
+	reads       *storage.ReadBudget
+	rackAware   bool   // see IsRackAware
+	rack        string // broker.rack
 	lateMarkers lateMarkers
 }
 
@@ -143,6 +145,7 @@ func New(o Options) *Broker {
 		Services: o.Services, view: o.View, authorizer: o.Authorizer, quotas: o.Quotas, local: o.Local, forwarder: o.Forwarder,
 		peers: o.Peers, dirs: o.Dirs, lifecycle: o.Lifecycle, contact: o.Contact, status: o.Status, audit: o.Audit, logger: o.Logger,
 		sessions:  newSessionCache(c.Int("max.incremental.fetch.session.cache.slots"), o.View.MemoryLimit()),
+		reads:     storage.NewReadBudget(capacity.Reads.Share(o.View.MemoryLimit())),
 		maxRanges: o.Dirs.Segments.Share(), rackAware: IsRackAware(c), rack: c.String("broker.rack"),
 	}
 }

@@ -100,12 +100,14 @@ type fetching struct {
 	near   func(broker int32) bool // see nearer
 	left   int                     // bytes that the answer may still hold
 	bytes  int                     // bytes found
+	spared int                     // see storage.Slice.Spared
 	ranges int                     // that they are in, see addRange
 	urgent bool
 	// overQuota says that the consumer has had too much already, and gets no records.
 	overQuota bool
 	// tellsHighWatermarks says that a follower gets those too that have no records with them.
 	tellsHighWatermarks bool
+	stream              storage.Stream // of the results
 	*fetchWork
 }
 
@@ -115,6 +117,7 @@ type fetchWork struct {
 	candidates []candidate
 	results    []fetchResult
 	steady     steadyWork
+	pieces     []fetchPiece
 	frame      protocol.FetchFrame
 }
 
@@ -207,7 +210,7 @@ func (f *fetching) collect(now time.Time) bool {
 		f.heedQuota()
 	}
 	f.lookAtDirty()
-	if f.awaitsSyncs() || f.bytes < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
+	if f.awaitsSyncs() || f.bytes+f.spared < int(f.req.MinBytes) && !f.urgent && now.Before(f.deadline) {
 		f.putBack()
 		return false
 	}
@@ -236,9 +239,16 @@ func (f *fetching) lookAtDirty() {
 		if c := &f.candidates[i]; !steady || !f.lookSteady(c) {
 			f.steady.round.End() // look may wait for a disk
 			f.look(*c)
+			if len(f.results)%looksPerCheck == 0 && time.Since(f.now) > slowPlan && f.r.Conn.Err() != nil {
+				f.left, f.urgent = 0, true // further looks read nothing
+			}
 		}
 	}
 }
+
+// A fetch that has been looking at partitions for slowPlan waits for a disk. After every
+// looksPerCheck of them, it asks whether its client is still there.
+const slowPlan, looksPerCheck = 10 * time.Millisecond, 8
 
 // heedQuota bounds the answer by the consumer's quota. A delay alone would not do: it holds for one
 // connection only, and after a large answer it would last for minutes.
@@ -271,11 +281,22 @@ func (f *fetching) putBack() {
 	for i := range f.steady.results {
 		f.session.requeue(f.steady.results[i].part)
 	}
-	f.endWork()
-	f.bytes, f.urgent = 0, false
+	f.release()
+	f.bytes, f.spared, f.urgent = 0, 0, false
 }
 
-// endWork unpins what is pinned, and gives the memory for reading partitions to other fetches.
+// release unpins what is pinned, and ends the work.
+func (f *fetching) release() {
+	f.stream.Close()
+	if f.replica < 0 && f.ranges > 1 {
+		f.broker.moreRanges.Add(int64(1 - f.ranges))
+	}
+	f.ranges = 0
+	f.endWork()
+}
+
+// endWork gives the memory for reading partitions to other fetches. It releases the slices that the
+// results still have.
 func (f *fetching) endWork() {
 	w := f.fetchWork
 	if w == nil {
@@ -284,13 +305,10 @@ func (f *fetching) endWork() {
 	for i := range w.results {
 		w.results[i].read.Slice.Release()
 	}
-	if f.replica < 0 && f.ranges > 1 {
-		f.broker.moreRanges.Add(int64(1 - f.ranges))
-	}
-	f.ranges = 0
+	clear(w.pieces)
 	clear(w.results)
 	clear(w.candidates)
-	w.results, w.candidates = w.results[:0], w.candidates[:0]
+	w.results, w.candidates, w.pieces = w.results[:0], w.candidates[:0], w.pieces[:0]
 	w.steady.reset()
 	w.frame.Reset(0, 0)
 	fetchWorks.Put(w)
@@ -359,9 +377,23 @@ func (f *fetching) look(c candidate) {
 	// No records will be added to an older segment, so the reader can go on with the next
 	// one (DelayedFetch).
 	f.urgent = f.urgent || r.read.Older || r.asksToSync() && f.session.kept // else it would be asked again and again
-	f.bytes += r.RecordsSize
-	f.left -= r.RecordsSize
-	if r.RecordsSize > 0 && f.addRange() { // what is left comes with the next fetch
+	f.addRecords(r)
+}
+
+// addRecords counts the records of a result. Once the response is full, what is left comes with
+// the next fetch.
+func (f *fetching) addRecords(r *fetchResult) {
+	s := &r.read.Slice
+	if s.Size() == 0 {
+		// What is left of the response is too small for this batch, and likely for the others. A
+		// look at each would read its header, perhaps from the disk.
+		if r.read.More && !r.read.Repairing && r.read.Held == 0 && f.bytes > 0 && f.left < int(r.want.maxBytes) {
+			f.left, f.urgent = 0, true
+		}
+		return
+	}
+	f.bytes, f.spared, f.left = f.bytes+s.Size(), f.spared+s.Spared, f.left-s.Size()
+	if hasShare := f.stream.Add(f.broker.reads, s); f.addRange() || hasShare && f.replica < 0 {
 		f.left, f.urgent = 0, true
 	}
 }
@@ -382,7 +414,8 @@ func (f *fetching) addRange() (full bool) {
 	if f.ranges > 1 {
 		f.broker.moreRanges.Add(1)
 	}
-	if f.broker.moreRanges.Load() >= int64(consumersShare*f.broker.maxRanges) {
+	// The ranges of many responses may be in the same few segments.
+	if min(f.broker.moreRanges.Load(), f.broker.dirs.Segments.Len()) >= int64(consumersShare*f.broker.maxRanges) {
 		f.broker.Symptoms.NoteShortenedFetch()
 		f.r.Note(transport.ShortenedFetch)
 		return true
@@ -422,7 +455,7 @@ func (f *fetching) read(r *fetchResult) (replica.ReadResult, error) {
 		Offset: r.want.offset, MaxBytes: max(0, min(int(r.want.maxBytes), f.left)), MinOne: f.bytes == 0 && !f.overQuota,
 		LeaderEpoch: r.want.leaderEpoch, LastFetchedEpoch: r.want.lastFetchedEpoch, Isolation: replica.Isolation(f.req.IsolationLevel),
 		AnyReplica: f.replica == debugConsumerID || f.replica == consumerID && f.req.Version >= 11, // KIP-392
-		Near:       f.near, WithMarks: f.replica == debugConsumerID || f.asksCompaction, AwaitsRepair: f.replica == consumerID,
+		Near:       f.near, WithMarks: f.replica == debugConsumerID || f.asksCompaction, AwaitsRepair: f.replica == consumerID, Plans: true,
 		ForRepair: f.replica == debugConsumerID && f.broker.authorizer.AllowsCluster(f.ctx, auth.ClusterAction),
 	}
 	if f.replica < 0 {
@@ -488,7 +521,7 @@ func (f *fetching) Cancel() {
 
 // recycle releases the pinned segments and makes f ready for another request.
 func (f *fetching) recycle() {
-	f.endWork()
+	f.release()
 	*f = fetching{}
 	fetches.Put(f)
 }

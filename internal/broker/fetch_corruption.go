@@ -52,11 +52,11 @@ func (s *sentOffsets) add(partition fetchKey, offset int64) (verify bool) {
 	return last.times%checkEvery == firstCheck
 }
 
-// noteSent notes that the records of a result were sent. If a consumer keeps fetching them, its
+// noteSent notes that the records of a piece were sent. If a consumer keeps fetching them, its
 // next fetch verifies them. Followers ask for that themselves.
-func (f *fetching) noteSent(r *fetchResult) {
-	if f.replica == consumerID && f.sentOffsets().add(r.want.fetchKey, r.want.offset) {
-		r.read.Slice.MarkUnverified()
+func (f *fetching) noteSent(p *fetchPiece) {
+	if f.replica == consumerID && f.sentOffsets().add(p.key, p.offset) {
+		p.records.MarkUnverified()
 	}
 }
 

@@ -3,13 +3,14 @@ package broker
 import (
 	"errors"
 	"io"
+	"slices"
+	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
-	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tiered"
 	"ottla/internal/transport"
@@ -111,44 +112,94 @@ func (f *fetching) Throttle() (millis int32, clientThrottles bool) {
 	return f.frame.ThrottleMillis, f.req.Version >= 8
 }
 
-// smallRange is the largest number of bytes that are copied into the frame. For so few, sendfile
-// costs more than the copy.
-const smallRange = 32 << 10
+// A fetchPiece is bytes of an encoded response, and the records that follow them.
+type fetchPiece struct {
+	encoded []byte
+	records storage.Slice
+	key     fetchKey
+	offset  int64 // that was fetched
+}
 
 // WriteFrame implements transport.FrameWriter.
 func (f *fetching) WriteFrame(w *transport.FrameConn) error {
-	defer f.recycle()
-	for _, part := range f.frame.Encode() {
-		if _, err := w.Write(part.Bytes); err != nil {
+	pieces := f.encode(w)
+	defer func() {
+		f.stream.Close() // its loads use the pins
+		for i := range pieces {
+			pieces[i].records.Release()
+		}
+		f.recycle()
+	}()
+	for i := range pieces {
+		p := &pieces[i]
+		if _, err := w.Write(p.encoded); err != nil {
 			return err
 		}
-		if part.Partition < 0 {
+		if p.records.Size() == 0 {
 			continue
 		}
-		r := &f.results[part.Partition]
-		if err := sendRange(w, &r.read); err != nil {
+		if err := f.sendRange(w, &p.records); err != nil {
 			if errors.Is(err, tiered.ErrNotCached) {
 				f.r.Note(transport.EvictedResponse)
 			}
 			return err
 		}
-		f.noteSent(r)
-		r.read.Slice.Release()
+		f.noteSent(p)
+		p.records.Release()
 	}
 	return nil
 }
 
-func sendRange(w *transport.FrameConn, read *replica.ReadResult) error {
-	n := read.Slice.Size()
-	if n > smallRange {
-		return w.SendFrom((*sliceSource)(&read.Slice), 0, int64(n))
+// smallWork is up to how many partitions the work of a fetch takes less memory than its connection.
+const smallWork = 8
+
+// encode returns the pieces of the response, which take over the slices of the results.
+//
+// A consumer's response with large ranges may wait long for the disk or the socket, beside
+// thousands of others. It keeps only a copy of its pieces: the work takes 30 times as much.
+func (f *fetching) encode(w *transport.FrameConn) []fetchPiece {
+	isLarge := false
+	for _, part := range f.frame.Encode() {
+		p := fetchPiece{encoded: part.Bytes}
+		if part.Partition >= 0 {
+			r := &f.results[part.Partition]
+			p.records, p.key, p.offset, r.read.Slice = r.read.Slice, r.want.fetchKey, r.want.offset, storage.Slice{}
+		}
+		f.pieces, isLarge = append(f.pieces, p), isLarge || p.records.Size() > storage.SmallRange
 	}
-	dst, err := w.Reserve(n)
-	if err != nil {
+	if !isLarge || f.replica >= 0 || cap(f.results) <= smallWork {
+		return f.pieces
+	}
+	pieces, encoded := slices.Clone(f.pieces), make([]byte, 0, f.frame.Size()-int64(f.bytes))
+	for i := range pieces {
+		encoded = append(encoded, pieces[i].encoded...)
+		pieces[i].encoded = encoded[len(encoded)-len(pieces[i].encoded):]
+	}
+	f.session, f.img, f.near = nil, nil, nil
+	f.endWork()
+	w.Keep(len(encoded) + len(pieces)*int(unsafe.Sizeof(fetchPiece{})))
+	return pieces
+}
+
+func (f *fetching) sendRange(w *transport.FrameConn, s *storage.Slice) error {
+	if s.Size() <= storage.SmallRange {
+		dst, err := w.Reserve(s.Size())
+		if err == nil {
+			_, err = s.ReadInto(dst)
+		}
 		return err
 	}
-	_, err = read.Slice.ReadInto(dst)
-	return err
+	for at := 0; at < s.Size(); {
+		n, err := f.stream.Next(f.ctx, f.r.Conn, s, at)
+		if err == nil {
+			err = w.SendFrom((*sliceSource)(s), int64(at), int64(n))
+		}
+		if err != nil {
+			return err
+		}
+		at += n
+	}
+	return nil
 }
 
 // A sliceSource is a Slice that implements transport.Source.

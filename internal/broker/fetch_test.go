@@ -259,7 +259,7 @@ func TestFetchesThatAreNotRead(t *testing.T) {
 		defer b.Close()
 		b.Broker().SetMaxRanges(3)
 		c := connect()
-		topic := c.CreateTopic("t", 3)
+		topic := c.CreateTopic("t", 12)
 		var wants []testnode.Position
 		for p := range int32(3) {
 			c.Produce(topic, p, testnode.Batch(100_000))
@@ -280,10 +280,20 @@ func TestFetchesThatAreNotRead(t *testing.T) {
 			connect().Send(testnode.FetchRequest(0, testnode.FinalEpoch, wants...))
 		}
 		synctest.Wait()
+		if n := partitions(); n != 3 {
+			t.Errorf("while few segments are open, an answer has records of %d partitions, want 3", n)
+		}
+		keepOpen := func() {
+			for p := range int32(9) {
+				c.Produce(topic, 3+p, testnode.Batch(1))
+			}
+		}
+		keepOpen()
 		if n := partitions(); n != 1 {
 			t.Errorf("beside clients that read nothing, an answer has records of %d partitions, want 1", n)
 		}
 		time.Sleep(time.Minute)
+		keepOpen()
 		if n := partitions(); n != 1 {
 			t.Errorf("they gave way while nobody asked: an answer has records of %d partitions, want 1", n)
 		}

@@ -66,9 +66,10 @@ func TestShortenedFetchIsLogged(t *testing.T) {
 		defer b.Close()
 		b.Broker().SetMaxRanges(2)
 		c := connect()
-		topic := c.CreateTopic("t", 2)
-		c.Produce(topic, 0, testnode.Batch(100_000))
-		c.Produce(topic, 1, testnode.Batch(100_000))
+		topic := c.CreateTopic("t", 8)
+		for p := range int32(8) {
+			c.Produce(topic, p, testnode.Batch(100_000))
+		}
 		req := testnode.FetchRequest(0, testnode.FinalEpoch, testnode.From(topic, 0, 0), testnode.From(topic, 1, 0))
 		if testnode.Ask[*kmsg.FetchResponse](c, req); log.has(transport.ShortenedFetch) {
 			t.Error("a whole response is logged")

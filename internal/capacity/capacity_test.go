@@ -27,7 +27,7 @@ func expect(t *testing.T, what string, got, want int64) {
 
 func TestSharesLeaveASixth(t *testing.T) {
 	const memory = 1 << 30
-	sum := Requests.Share(memory)/8 - Tables.Share(memory) // tables take theirs from that sixth
+	sum := Requests.Share(memory)/8 - Tables.Share(memory) - Reads.Share(memory) // these take theirs from that sixth
 	for k := range kinds {
 		sum += Kind(k).Share(memory)
 	}

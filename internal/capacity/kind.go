@@ -35,6 +35,7 @@ const (
 	Queues
 	FetchSessions
 	Tables // the buffers of their writer
+	Reads  // old records in the page cache, between their load and their response
 
 	stateKinds = Parsing // how many kinds are state
 )
@@ -43,7 +44,7 @@ const (
 // on top of Requests, the shares add up to five sixths. The rest is for the garbage collector,
 // stacks and buffers. Room for a failover is inside each share: see [Tracker.SetPortion].
 //
-// Tables come out of that rest, so that a broker without them gives up nothing.
+// Tables and reads come out of that rest, so that a broker without them gives up nothing.
 var kinds = [...]struct {
 	label, noun string
 	divisor     int64  // the kind gets this part of the memory limit
@@ -64,6 +65,7 @@ var kinds = [...]struct {
 	Queues:        {"queues", "share sessions and delayed records", 16, ""},
 	FetchSessions: {"fetch_sessions", "fetch sessions", 32, ""},
 	Tables:        {"tables", "writing tables", 8, "ottla.memory.tables.bytes"},
+	Reads:         {"reads", "reading old records", 16, ""},
 }
 
 // maxTablesShare caps the default for tables, in bytes: their writer has a fixed number of workers.

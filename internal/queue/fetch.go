@@ -217,6 +217,10 @@ func (p *partition) acquireLocked(a *state.Acquisition, se *Session, now time.Ti
 				send = append(send, b)
 			}
 		}
+		// The next batch is likely as large. Each further partition would read one in vain.
+		if len(send) > 0 && a.Bytes < len(send[len(send)-1].data) {
+			a.Bytes = 0
+		}
 		if first, ok := p.mu.state.First(); ok && first >= c.next() {
 			c = nil
 		}

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica/state"
 	"ottla/internal/storage"
+	"ottla/internal/storage/iosched"
 )
 
 // EpochEnd and FollowerFetch are what the signatures here need of package state, for those who
@@ -48,13 +49,18 @@ type ReadOptions struct {
 	// AwaitsRepair asks for no error at corrupt records while their repair may be expected, see
 	// [ReadResult.Repairing].
 	AwaitsRepair bool
+	// Plans leaves large ranges on the disk until they are sent, see [storage.Log.Plan].
+	Plans bool
 }
 
 func (o *ReadOptions) readLog(log *storage.Log, offset int64, upTo storage.Position) (storage.Slice, error) {
-	if o.Isolation == ReadReplica {
-		return log.ReadForFollower(offset, o.MaxBytes, upTo, o.MinOne)
+	switch {
+	case !o.Plans:
+		return log.Read(offset, o.MaxBytes, upTo, o.MinOne)
+	case o.Isolation == ReadReplica:
+		return log.Plan(iosched.Replication, offset, o.MaxBytes, upTo, o.MinOne)
 	}
-	return log.Read(offset, o.MaxBytes, upTo, o.MinOne)
+	return log.Plan(iosched.Read, offset, o.MaxBytes, upTo, o.MinOne)
 }
 
 // keepsCopy reports whether the reader is a replica, which has to have what clients may not read.

@@ -87,7 +87,7 @@ func (l *Log) Verify(from int64, maxBytes int) {
 // verify checks the batches of a slice, unless its segment is not in the log.
 func (l *Log) verify(s *Slice) {
 	if s.size > 0 && s.log == l {
-		_, _ = s.verify(s.pos, s.pos+int64(s.size), integrity.Verification) // the next read meets the error
+		_ = s.check(s.pos, s.pos+int64(s.size), integrity.Verification) // the next read meets the error
 	}
 }
 

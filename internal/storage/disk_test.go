@@ -206,7 +206,9 @@ func TestColdRead(t *testing.T) {
 	for offset := range int64(batches) {
 		read := l.Read
 		if offset >= batches/2 {
-			read = l.ReadForFollower
+			read = func(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+				return l.Plan(iosched.Replication, from, maxBytes, upTo, minOne)
+			}
 		}
 		s, err := read(offset, 0, l.End(), true)
 		if err != nil {

@@ -8,7 +8,7 @@
 // A Log orders the work of its parts under its locks. Read these files in this order:
 //
 //	append    append.go
-//	read      read.go, slice.go; batch_check.go verifies, export.go serves uploads
+//	read      read.go, slice.go, stream.go; batch_check.go verifies, export.go serves uploads
 //	flush     flush.go; flusher.go decides when, and commit.go and sweep.go use the journal instead;
 //	          sync_group.go syncs large appends together
 //	          commit_group.go has one commit take the appends of a request

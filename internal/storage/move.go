@@ -212,7 +212,7 @@ func (m *Move) copyFile(ctx context.Context, rate int64, name string) (err error
 		}
 		piece := buf[:min(size-at, int64(len(buf)), m.from.disk.Piece(), m.to.disk.Piece())]
 		permit := m.from.disk.Begin(iosched.Move, int64(len(piece)))
-		in.Prefetch(piece, at)
+		in.Prefetch(at, int64(len(piece)))
 		permit.End(int64(len(piece)))
 		n, err := from.ReadAt(piece, at)
 		if n == 0 && err != nil {

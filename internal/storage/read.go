@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,15 +28,17 @@ const readRetries = 16
 // offset below LocalStart is ErrRemote. A *CorruptError means that the batch is corrupt: its Next
 // says where to go on.
 //
-// The first batch is verified if it comes from the disk; see [Slice] for the others. Otherwise Read
-// allocates nothing. It holds no lock while it reads.
+// What comes from the disk is verified. Otherwise Read allocates nothing. It holds no lock while it
+// reads.
 func (l *Log) Read(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
-	return l.readAs(iosched.Read, from, maxBytes, upTo, minOne)
+	return l.read(reading{class: iosched.Read, from: from, maxBytes: maxBytes, upTo: upTo, minOne: minOne})
 }
 
-// ReadForFollower is Read for a follower, which the disk's scheduler tells from clients.
-func (l *Log) ReadForFollower(from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
-	return l.readAs(iosched.Replication, from, maxBytes, upTo, minOne)
+// Plan is Read for a response that a [Stream] sends. Of a large range it reads only headers, so the
+// corruption that is not known yet shows when the range is sent. class is the reader's at the
+// disk's scheduler.
+func (l *Log) Plan(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+	return l.read(reading{class: class, from: from, maxBytes: maxBytes, upTo: upTo, minOne: minOne, plans: true})
 }
 
 // CopyRecent appends to dst the batches from a position up to the log end, and returns that end.
@@ -53,17 +56,18 @@ func (l *Log) CopyRecent(dst []byte, from Position, maxBytes int, now time.Time)
 	return dst, end, ok
 }
 
-func (l *Log) readAs(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+func (l *Log) read(r reading) (Slice, error) {
 	for range readRetries {
-		s, err := l.read(class, from, maxBytes, upTo, minOne)
+		s, err := l.readOnce(r)
 		if err == nil || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, io.EOF) {
 			return s, err
 		}
 	}
-	return Slice{}, fmt.Errorf("read %s at %d: %w", l.tp, from, ErrClosed)
+	return Slice{}, fmt.Errorf("read %s at %d: %w", l.tp, r.from, ErrClosed)
 }
 
-func (l *Log) read(class iosched.Class, from int64, maxBytes int, upTo Position, minOne bool) (Slice, error) {
+func (l *Log) readOnce(r reading) (Slice, error) {
+	from := r.from
 	end := l.segments.end.Load()
 	if start := l.start.Load(); from < start || from > end.Offset {
 		return Slice{}, &OffsetOutOfRangeError{Offset: from, Start: start, End: end.Offset}
@@ -71,10 +75,10 @@ func (l *Log) read(class iosched.Class, from int64, maxBytes int, upTo Position,
 	if l.dir.closed.Load() {
 		return Slice{}, ErrClosed
 	}
-	if upTo.Offset > end.Offset {
-		upTo = end.Position
+	if r.upTo.Offset > end.Offset {
+		r.upTo = end.Position
 	}
-	if from >= upTo.Offset || maxBytes == 0 && !minOne {
+	if from >= r.upTo.Offset || r.maxBytes == 0 && !r.minOne {
 		return Slice{}, nil
 	}
 	segments := *l.segments.Load()
@@ -84,7 +88,7 @@ func (l *Log) read(class iosched.Class, from int64, maxBytes int, upTo Position,
 		}
 		return Slice{}, ErrRemote
 	}
-	r := reading{l: l, class: class, segments: segments, from: from, maxBytes: maxBytes, minOne: minOne, upTo: upTo, end: end}
+	r.l, r.segments, r.end = l, segments, end
 	for i := max(0, segmentAt(r.segments, from)); i < len(r.segments); i++ {
 		s, err := r.segment(i)
 		if err != nil || s.pin != nil {
@@ -102,6 +106,7 @@ type reading struct {
 	from     int64
 	maxBytes int
 	minOne   bool
+	plans    bool // see Log.Plan
 	upTo     Position
 	end      logEnd
 }
@@ -114,19 +119,19 @@ func (r *reading) segment(i int) (Slice, error) {
 	if err != nil {
 		return Slice{}, err
 	}
-	out, head, err := r.slice(p)
+	out, due, err := r.slice(p)
 	for range checkRetries {
 		if headerDamaged(err) { // it hides the batches after it
-			_, err = out.verify(0, s.Size(), integrity.Read)
-		} else if err != nil && err != io.EOF {
+			err = out.check(0, s.Size(), integrity.Read)
+		} else if err != nil && err != io.EOF || p.FirstUnverified(due.from, due.to) == due.to {
 			break
-		} else if from := p.FirstUnverified(head.from, head.to); from < head.to {
-			err = out.verifyHead(from, head.to)
+		} else if upTo, failed := out.verify(context.Background(), due.from, due.to, integrity.Read); upTo < due.head {
+			err = failed
 		} else {
-			break
+			err = nil // one after the head is left to whoever copies the slice
 		}
 		if err == nil {
-			out, head, err = r.slice(p)
+			out, due, err = r.slice(p)
 		}
 	}
 	if err == io.EOF {
@@ -141,9 +146,10 @@ func (r *reading) segment(i int) (Slice, error) {
 	return out, nil
 }
 
-// A head is the bytes [from, to) of a segment that show a slice to begin with the right batch, and
-// that batch to be intact. If the segment has no such batch, they show that.
-type head struct{ from, to int64 }
+// dueBytes are the bytes [from, to) of a segment that a reading verifies. Those before head show
+// that the slice begins with the right batch, and that this is intact. If the segment has no such
+// batch, they show that.
+type dueBytes struct{ from, head, to int64 }
 
 // headerDamaged reports whether err says that a search met a damaged header, of which nothing was
 // known.
@@ -159,37 +165,58 @@ func headerDamaged(err error) bool {
 // in what is left of it.
 const checkRetries = 4
 
+// SmallRange is the most bytes of a range that is always read at once. For so few, a [Stream] and
+// sendfile cost more than they save.
+const SmallRange = 32 << 10
+
 // slice finds what there is to read in the pinned segment, as far as is known to be intact. The
 // error is io.EOF if there is no batch. After an error the Slice is empty, and can still verify.
-func (r *reading) slice(p *segment.Pin) (Slice, head, error) {
+func (r *reading) slice(p *segment.Pin) (Slice, dueBytes, error) {
 	s, out := p.Segment(), Slice{pin: p, log: r.l, segments: r.segments, class: r.class}
 	limit, err := r.limit(p)
 	if err != nil || limit == 0 {
-		return out, head{}, cmp.Or(err, io.EOF)
+		return out, dueBytes{}, cmp.Or(err, io.EOF)
 	}
 	if err := s.CorruptAt(max(r.from, s.Base)); err != nil { // from may lie in a gap before the segment
-		return out, head{}, err
+		return out, dueBytes{}, err
 	}
 	first, pos, size, err := r.locate(p, limit)
 	if err != nil { // a corrupt length may have led the search to the end
-		return out, head{min(p.SearchStart(r.from), limit), limit}, err
+		return out, dueBytes{min(p.SearchStart(r.from), limit), limit, limit}, err
 	}
-	n := min(int64(r.maxBytes), s.IntactUpTo(pos, limit)-pos)
-	if n < size { // part of a batch is of no use
-		n = 0
-		if r.minOne {
-			n = size
-		}
+	out.pos, out.FirstOffset = pos, first
+	n, err := p.Readable(pos, out.fit(s.IntactUpTo(pos, limit), size, r.maxBytes, r.minOne), size)
+	if err != nil {
+		return out, dueBytes{}, err
 	}
-	if n, err = p.Readable(pos, n, size); err != nil {
-		return out, head{}, err
+	out.size = int(max(0, n))
+	due := dueBytes{pos, pos + size, pos + max(size, n)}
+	if r.plans && (n == 0 || n > SmallRange) {
+		due, out.cold = dueBytes{pos, pos, pos}, n > 0 && p.FirstUnverified(pos, pos+n) < pos+n
 	}
-	h := head{pos, pos + size}
 	if first > r.from { // a corrupt length may have led the search past the batch
-		h.from = min(pos, p.SearchStart(r.from))
+		due.from = min(pos, p.SearchStart(r.from))
 	}
-	out.pos, out.size, out.FirstOffset = pos, int(max(0, n)), first
-	return out, h, nil
+	return out, due, nil
+}
+
+// fit returns how many bytes to take of those before byte end. The slice's first batch has first
+// bytes.
+func (s *Slice) fit(end, first int64, maxBytes int, minOne bool) int64 {
+	n := min(int64(maxBytes), end-s.pos)
+	switch {
+	case n < first && minOne:
+		return first
+	case n < first: // part of a batch is of no use
+		return 0
+	case n == end-s.pos || n <= SmallRange:
+		return n
+	}
+	// A truncated last batch would be loaded and verified whole, and again for the next read.
+	if before, _ := s.pin.BatchesAround(s.pos + n); before >= s.pos+first {
+		s.Spared = int(s.pos + n - before)
+	}
+	return n - int64(s.Spared)
 }
 
 // limit returns the size of what may be read of the segment: up to upTo, and never beyond end.
@@ -239,7 +266,7 @@ func (r *reading) locate(p *segment.Pin, limit int64) (base, pos, size int64, er
 
 // SliceOf is [Log.Read] for a segment that is no log's, and that nobody appends to. It reads no
 // batch that begins at offset upTo or behind it; math.MaxInt64: all may be read. A file with
-// checksums of its own has verified the range.
+// checksums of its own has verified the range, unless that is large and has left the page cache.
 func SliceOf(s *segment.Segment, from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
 	p, err := s.Pin()
 	if err != nil {
@@ -256,17 +283,16 @@ func SliceOf(s *segment.Segment, from, upTo int64, maxBytes int, minOne bool) (S
 		p.Release()
 		return Slice{}, err
 	}
-	n := min(int64(maxBytes), end-pos)
-	if n < int64(h.Size()) {
-		if n = 0; minOne {
-			n = int64(h.Size())
-		}
+	out := Slice{pin: p, segments: []*segment.Segment{s}, pos: pos, FirstOffset: h.BaseOffset}
+	n := out.fit(end, int64(h.Size()), maxBytes, minOne)
+	if out.size, out.cold = int(n), n > SmallRange && !p.File().Cached(pos, n); out.cold {
+		return out, nil
 	}
 	if err := p.SelfVerify(pos, n); err != nil {
 		p.Release()
 		return Slice{}, err
 	}
-	return Slice{pin: p, segments: []*segment.Segment{s}, pos: pos, size: int(n), FirstOffset: h.BaseOffset}, nil
+	return out, nil
 }
 
 // Position returns where the batch that holds offset, or the first behind it, starts. The log end

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -15,10 +16,10 @@ import (
 // A Slice is a range of bytes of one segment, pinned: it stays readable when the segment is
 // deleted. It must be released. It serves one goroutine.
 //
-// Its first batch is verified. The others are verified as they are loaded for SendRange or
-// ReadInto, so that a large response is sent while it is read. By then its size is fixed. So if a
-// batch turns out to be corrupt, the rest of the Slice is the beginning of a batch that does not
-// fit, which readers ignore. Their next read meets the corruption.
+// Bytes are verified before SendRange or ReadInto passes them on, also if they have left the page
+// cache since the read. By then the size is fixed. So if a batch turns out to be corrupt, the rest
+// of the Slice is the beginning of a batch that does not fit, which readers ignore. Their next read
+// meets the corruption. If it is the first batch, nothing can be sent.
 type Slice struct {
 	pin      *segment.Pin
 	log      *Log               // nil if the segment is no log's; then nothing is verified
@@ -26,7 +27,11 @@ type Slice struct {
 	class    iosched.Class
 	pos      int64
 	size     int
-	intact   int // bytes before the first corrupt batch; 0 while none is known
+	intact   int  // bytes before the first corrupt batch; 0 while none is known
+	cold     bool // a [Stream] has to load it
+	// Spared is how many bytes of a batch that does not fit were left out. Kafka would send them,
+	// and count them towards the minimum of a Fetch.
+	Spared int
 	// FirstOffset is the base offset of the first batch, at or below the offset asked for.
 	FirstOffset int64
 }
@@ -111,48 +116,59 @@ func (s *Slice) intactBytes(at, n int) (int, error) {
 	return s.intact - at, nil
 }
 
-// verifyUpTo verifies those of bytes [from, to) of the segment that need it, and then also later
-// ones of the range. After an error, end is the byte up to which it has come; else it is to.
+// verifyUpTo verifies those of bytes [from, to) of the segment that need it. After an error, end is
+// the byte up to which it has come; else it is to.
 func (s *Slice) verifyUpTo(from, to int64) (end int64, err error) {
 	for range verifyTries {
-		first := s.pin.FirstUnverified(from, to)
-		if first >= to {
+		if s.pin.FirstUnverified(from, to) == to {
 			break
 		}
-		if end, err = s.verify(first, s.loadLimit(first, to), integrity.Read); err != nil {
+		if end, err = s.verify(context.Background(), from, to, integrity.Read); err != nil {
 			return min(end, to), err
 		}
 	}
 	return to, nil
 }
 
-// verifyHead verifies bytes [from, to) of the segment, and later ones of the range. An error after
-// the first ones is left to the read that needs those bytes.
-func (s *Slice) verifyHead(from, to int64) error {
-	if upTo, err := s.verify(from, s.loadLimit(from, to), integrity.Read); upTo < to {
-		return err
+// load loads and verifies the whole range. Sending it meets any error.
+func (s *Slice) load(ctx context.Context) {
+	if s.log == nil {
+		_ = s.pin.SelfVerify(s.pos, int64(s.size))
+		return
 	}
-	return nil
+	_, _ = s.verify(ctx, s.pos, s.pos+int64(s.size), integrity.Read)
 }
 
-// loadLimit returns up to which byte of the segment a load goes that needs bytes [from, to).
-func (s *Slice) loadLimit(from, to int64) int64 {
-	return max(to, min(s.pos+int64(s.size), from+segment.MaxLoad))
+// verify checks the batches that have unverified bytes in [from, to) of the segment, and reports to
+// the log's integrity what it finds. It returns the byte that it has reached.
+func (s *Slice) verify(ctx context.Context, from, to int64, by integrity.Finder) (int64, error) {
+	found, upTo, err := s.pin.Verify(ctx, s.class, from, to, s.segmentEnd())
+	return upTo, s.report(found, err, by)
 }
 
-// verify checks the batches that have bytes [from, to) of the segment, and reports to the log's
-// integrity what it finds. It returns the byte that it has reached.
-func (s *Slice) verify(from, to int64, by integrity.Finder) (int64, error) {
+// check is verify for any number of bytes, also verified ones.
+func (s *Slice) check(from, to int64, by integrity.Finder) error {
+	found, err := s.pin.Segment().Check(s.pin, s.pin.FileFor(s.class), from, to, s.segmentEnd())
+	return s.report(found, err, by)
+}
+
+// segmentEnd returns the first offset after the slice's segment.
+func (s *Slice) segmentEnd() int64 {
 	in, segments := s.pin.Segment(), *s.log.segments.Load()
 	i := segmentAt(segments, in.Base)
 	if i < 0 || segments[i] != in { // it was replaced or deleted since the read
 		segments, i = s.segments, segmentAt(s.segments, in.Base)
 	}
-	found, upTo, err := s.pin.Verify(s.class, from, to, s.log.segments.nextOffset(segments, i))
+	return s.log.segments.nextOffset(segments, i)
+}
+
+// report passes on the result of a check, and returns its error.
+func (s *Slice) report(found []segment.Damage, err error, by integrity.Finder) error {
+	in := s.pin.Segment()
 	s.log.integrity.reportDamage(in, by, found)
 	s.log.integrity.reportUnreadable(in, by, err)
 	in.NoteRead(err)
-	return upTo, err
+	return err
 }
 
 // MarkUnverified has the next read of the range verify it, even if it is in the page cache. It is

@@ -232,7 +232,7 @@ func TestLoadedByOthersIsVerified(t *testing.T) {
 			mustAppend(l.t, l.Log, 1, 10, 1)
 			f, err := l.fsys.Open(l.stored[0].path)
 			noError(l.t, err)
-			f.Prefetch(make([]byte, len(l.written)), 0) // as the kernel does for the append
+			f.Prefetch(0, int64(len(l.written))) // as the kernel does for the append
 			noError(l.t, f.Close())
 		},
 	} {
@@ -247,8 +247,7 @@ func TestLoadedByOthersIsVerified(t *testing.T) {
 	}
 }
 
-// Verification takes its bytes from the reads of the disk. Fresh bytes and verified ones are only
-// sent.
+// Bytes from the disk are loaded once and verified once. Fresh and verified ones are only sent.
 func TestVerificationReadsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newColdLog(t, 1000, 16<<10, true)
@@ -273,7 +272,7 @@ func TestVerificationReadsOnce(t *testing.T) {
 		size := int64(len(l.written))
 		_, fresh := pass() // a Mem sends by reading
 		l.fsys.DropCaches()
-		if fromDisk, copied := pass(); fresh > size*11/10 || fromDisk < size || fromDisk > size*21/20 || copied-fresh > size/10 {
+		if fromDisk, copied := pass(); fresh > size*11/10 || fromDisk < size || fromDisk > size*21/20 || copied-fresh > size*21/20 {
 			t.Errorf("of %d bytes, a fresh read copies %d; a cold one loads %d, and copies %d", size, fresh, fromDisk, copied)
 		}
 		if fromDisk, copied := pass(); fromDisk > 0 || copied != fresh {

@@ -89,12 +89,11 @@ const verifyBuffer = 128 << 10
 // verify reads the block from a file, and compares its checksum.
 func (b block) verify(file vfs.File) error {
 	buf, sum := make([]byte, min(b.to-b.from, verifyBuffer)), b.before
+	file.Prefetch(b.from, b.to-b.from)
 	for pos := b.from; pos < b.to; pos += verifyBuffer {
 		part := buf[:min(b.to-pos, verifyBuffer)]
-		if file.Prefetch(part, pos) < len(part) {
-			if n, err := file.ReadAt(part, pos); n < len(part) {
-				return fmt.Errorf("read %s at %d: %w", file.Name(), pos, err)
-			}
+		if n, err := file.ReadAt(part, pos); n < len(part) {
+			return fmt.Errorf("read %s at %d: %w", file.Name(), pos, err)
 		}
 		sum = crc32.Update(sum, castagnoli, part)
 	}
@@ -135,9 +134,8 @@ func (h *diskHandle) Verify(off, n int64) error {
 }
 
 // Prefetch implements [vfs.File].
-func (h *diskHandle) Prefetch(b []byte, off int64) int {
-	n, _ := h.ReadAt(b, off) // after an error the file is lost, so the next read meets it
-	return n
+func (h *diskHandle) Prefetch(off, n int64) {
+	_ = h.Verify(off, n) // after an error the file is lost, so the next read meets it
 }
 
 // ReadAt implements [vfs.File].

@@ -83,17 +83,12 @@ func (h memoryHandle) Close() error {
 	return nil
 }
 
-// Prefetch implements [vfs.File].
-func (h memoryHandle) Prefetch(b []byte, off int64) int {
-	n, _ := h.ReadAt(b, off) // the next read meets the error again
-	return n
-}
-
 // The rest of [vfs.File] concerns a disk or changes written bytes.
 
 func (memoryHandle) Name() string                     { return "cached remote records" }
 func (memoryHandle) Cached(int64, int64) bool         { return true }
 func (memoryHandle) DisableReadAhead()                {}
+func (memoryHandle) Prefetch(int64, int64)            {}
 func (memoryHandle) Forget(int64, int64)              {}
 func (memoryHandle) Sync() error                      { return errors.ErrUnsupported }
 func (memoryHandle) WriteOut(int64, int64) error      { return errors.ErrUnsupported }

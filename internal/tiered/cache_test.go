@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"math"
 	"path"
@@ -399,14 +400,14 @@ func TestWriteAfterEvictedPage(t *testing.T) {
 		if err := errors.Join(first, flip, second); err != nil {
 			t.Fatal(err)
 		}
-		f.(*diskHandle).File.Prefetch(make([]byte, 200), 0) // as the kernel has for the write
+		f.(*diskHandle).File.Prefetch(0, 200) // as the kernel has for the write
 		if _, err := f.ReadAt(make([]byte, 100), 0); !errors.Is(err, ErrNotCached) {
 			t.Errorf("the corrupt page is read: %v", err)
 		}
 	})
 }
 
-// The block after the one that a read begins in is verified before the read returns, too.
+// The block after the one that a read begins in is verified too.
 func TestWholeRangeIsVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openCachedTopic(t, func(*cachedTopic) {})
@@ -429,7 +430,12 @@ func TestWholeRangeIsVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.disk.DropCaches()
-		if _, err := storage.SliceOf(piece.Segment, 0, math.MaxInt64, len(object), true); !errors.Is(err, ErrNotCached) {
+		s, err := storage.SliceOf(piece.Segment, 0, math.MaxInt64, len(object), true)
+		if err == nil {
+			defer s.Release()
+			_, err = s.SendRange(io.Discard, 0, s.Size())
+		}
+		if !errors.Is(err, ErrNotCached) {
 			t.Errorf("a range with a corrupt end is read: %v", err)
 		}
 	})

@@ -78,8 +78,8 @@ func NewReader(o ReaderOptions) *Reader {
 	return r
 }
 
-// pieceHold is how long a new extent stays in a full cache, unless it is read to its end. Readers
-// of more partitions than the cache has space for take turns of that length at most.
+// pieceHold is how long an extent stays in a full cache without being read, unless it was read to
+// its end. Readers of more partitions than the cache has space for take turns.
 const pieceHold = 5 * time.Second
 
 // maxRecoveries is how many are kept until the partition has taken them up.

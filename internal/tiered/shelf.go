@@ -16,8 +16,9 @@ type shelf[K comparable, V any] struct {
 	slots   slots        // one for each thing that is being loaded
 	size    func() int64 // how much there may be together, in the unit of get
 	drop    func(V)      // takes back what is on the shelf no more
-	// hold is how long something stays that was loaded and not taken yet. Without that, readers of
-	// more than there is room for would take it from each other, and none would get on.
+	// hold is how long something stays that is not taken yet, after it was loaded or last asked for,
+	// but not beyond untaken. Without that, readers of more than there is room for would take it
+	// from each other, and load it again and again.
 	hold time.Duration
 	mu   struct {
 		sync.Mutex
@@ -57,7 +58,7 @@ func (it *item[V]) peek() (v V, err error) {
 
 // isEvictableLocked reports whether an item is loaded, and no reader is still to take it.
 func (s *shelf[K, V]) isEvictableLocked(it *item[V]) bool {
-	return it.isDone() && it.err == nil && (it.taken || time.Since(it.loaded) > s.hold)
+	return it.isDone() && it.err == nil && (it.taken || time.Since(it.loaded) > untaken || min(time.Since(it.loaded), time.Since(it.asked)) > s.hold)
 }
 
 const (

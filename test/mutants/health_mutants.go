@@ -19,9 +19,9 @@ var healthMutants = []mutant{
 		script: "stalled-commit.txt",
 	},
 	{
-		name: "the loop of disk reads stops", file: "internal/storage/segment/readahead.go",
-		old:    "c.reading.Go(func() { l.readFromDisk(c) })",
-		new:    "c.reading.Add(1)",
+		name: "the loop of disk reads stops", file: "internal/storage/segment/load.go",
+		old:    "	p.log.Prefetch(from, n)",
+		new:    "	<-make(chan int)",
 		script: "stalled-disk-read.txt",
 	},
 	{

@@ -52,15 +52,14 @@ func (f *memFile) Cached(off, n int64) bool {
 }
 
 // Prefetch implements [File].
-func (f *memFile) Prefetch(b []byte, off int64) int {
-	if f.lock(OpPrefetch, off, len(b), false) != nil {
-		return 0
+func (f *memFile) Prefetch(off, n int64) {
+	if f.lock(OpPrefetch, off, int(n), false) != nil {
+		return
 	}
 	defer f.m.mu.Unlock()
-	for page := off / pageBytes; page*pageBytes < off+int64(len(b)); page++ {
+	for page := off / pageBytes; page*pageBytes < off+n; page++ {
 		delete(f.n.evicted, page)
 	}
-	return copy(b, f.n.data[min(off, int64(len(f.n.data))):])
 }
 
 // Forget implements [File].

@@ -59,14 +59,23 @@ func (o *osFile) Cached(off, n int64) bool {
 
 // countCached returns EAGAIN if a page of a range is not in memory.
 func countCached(fd int, off, n int64) error {
-	var stat unix.Cachestat_t
-	if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0) != nil {
-		return probeEnds(fd, off, n) // before Linux 6.5
+	cached, page := cachedPages(fd, off, n), int64(os.Getpagesize())
+	if cached < 0 {
+		return probeEnds(fd, off, n)
 	}
-	if page := int64(os.Getpagesize()); int64(stat.Cache) <= (off+n-1)/page-off/page {
+	if cached <= (off+n-1)/page-off/page {
 		return unix.EAGAIN
 	}
 	return nil
+}
+
+// cachedPages returns how many pages of a range are in memory or being read; -1 before Linux 6.5.
+func cachedPages(fd int, off, n int64) int64 {
+	var stat unix.Cachestat_t
+	if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0) != nil {
+		return -1
+	}
+	return int64(stat.Cache)
 }
 
 // probeEnds is countCached by the first and the last byte. It is the second choice, since the probe
@@ -87,22 +96,22 @@ func probeEnds(fd int, off, n int64) error {
 // one of them woken, which then finds nothing else to do.
 func watchNetwork() { go func() {}() }
 
+// leastAdvice is how many bytes Linux reads at least of those that one call advises. It reads no
+// more than the device's largest request or read-ahead.
+const leastAdvice = 128 << 10
+
 // Prefetch implements [File].
-func (o *osFile) Prefetch(b []byte, off int64) (n int) {
+func (o *osFile) Prefetch(off, n int64) {
 	watchNetwork()
 	_ = o.raw.Control(func(fd uintptr) { // the caller's next read meets any error
-		for n < len(b) {
-			read, err := unix.Pread(int(fd), b[n:], off+int64(n))
-			if err != nil || read == 0 {
-				return
-			}
-			n += read
+		for at, end := off, off+n; at < end; at += max(cachedPages(int(fd), at, end-at)*int64(os.Getpagesize()), leastAdvice) {
+			_ = unix.Fadvise(int(fd), at, end-at, unix.FADV_WILLNEED)
 		}
-		if n > 0 && countCached(int(fd), off+int64(n)-1, 1) != nil { // as on overlayfs and ZFS
+		var last [1]byte
+		if read, _ := unix.Pread(int(fd), last[:], off+n-1); read == 1 && countCached(int(fd), off+n-1, 1) != nil { // as on overlayfs and ZFS
 			o.uncounted.Store(true)
 		}
 	})
-	return n
 }
 
 // overwriteDirectly implements Overwrite by one write that bypasses the page cache, so that

@@ -26,9 +26,8 @@ func (*osFile) Forget(_, _ int64) {}
 func (*osFile) Cached(_, _ int64) bool { return true }
 
 // Prefetch implements [File].
-func (o *osFile) Prefetch(b []byte, off int64) int {
-	n, _ := o.f.ReadAt(b, off) // the caller's next read meets any error
-	return n
+func (o *osFile) Prefetch(off, _ int64) {
+	_, _ = o.f.ReadAt(make([]byte, 1), off) // so that a probe reaches the file system
 }
 
 func (*osFile) overwriteDirectly([]byte, int64) error { return errors.ErrUnsupported }

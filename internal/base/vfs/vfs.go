@@ -92,9 +92,9 @@ type File interface {
 	// Cached reports whether n bytes from off, which the file has, are in the page cache. It is
 	// true where the system cannot tell.
 	Cached(off, n int64) bool
-	// Prefetch is ReadAt for bytes that are not in the page cache, and brings them there. It
-	// returns how many it has read. It ignores errors: the caller's next read meets them.
-	Prefetch(b []byte, off int64) int
+	// Prefetch brings n bytes from off into the page cache, and waits for the device. It ignores
+	// errors: the caller's next read meets them.
+	Prefetch(off, n int64)
 	// Forget drops the clean pages of n bytes from off from the page cache; n 0 means up to the
 	// end. It promises nothing.
 	Forget(off, n int64)

@@ -157,18 +157,15 @@ func TestOverwriteExtends(t *testing.T) {
 // TestPrefetch: what was dropped from the page cache comes back. Not every system drops it.
 func TestPrefetch(t *testing.T) {
 	each(t, func(t *testing.T, fsys FS, dir string) {
-		f := write(t, fsys, filepath.Join(dir, "f"), strings.Repeat("-", 1<<20))
+		f := write(t, fsys, filepath.Join(dir, "f"), strings.Repeat("-", 14<<20))
 		ok(t, f.Sync())
 		f.DisableReadAhead()
 		f.Forget(0, 0)
-		b := make([]byte, 300_000)
-		if n := f.Prefetch(b, 5000); string(b[:n]) != strings.Repeat("-", len(b)) {
-			t.Errorf("Prefetch has read %d of %d bytes, or other bytes than the file has", n, len(b))
-		}
-		if !f.Cached(5000, 300_000) {
+		f.Prefetch(5000, 12<<20) // more than one advice reads
+		if !f.Cached(5000, 12<<20) {
 			t.Error("a range is not cached after Prefetch")
 		}
-		if _, isMem := fsys.(*Mem); isMem && f.Cached(5000, 400_000) {
+		if _, isMem := fsys.(*Mem); isMem && f.Cached(5000, 13<<20) {
 			t.Error("more is cached than was prefetched")
 		}
 	})

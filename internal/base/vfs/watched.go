@@ -81,7 +81,7 @@ func (w *Watched) ProbeRead(name string) error {
 		return err
 	}
 	f.Forget(0, 0)
-	f.Prefetch(make([]byte, 1), 0)
+	f.Prefetch(0, 1)
 	return f.Close()
 }
 
@@ -158,9 +158,9 @@ func (f *watchedFile) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
-func (f *watchedFile) Prefetch(b []byte, off int64) int {
+func (f *watchedFile) Prefetch(off, n int64) {
 	defer f.fs.prefetches.begin(&f.fs.reading, f.name).end()
-	return f.File.Prefetch(b, off)
+	f.File.Prefetch(off, n)
 }
 
 func (f *watchedFile) WriteAt(b []byte, off int64) (int, error) {

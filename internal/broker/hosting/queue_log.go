@@ -56,8 +56,8 @@ func (l queueLog) Bounds(committed bool) (start, end int64) {
 	return l.LogStartOffset(), l.HighWatermark()
 }
 
-func (l queueLog) pin(offset int64, maxBytes int, committed bool) (replica.ReadResult, error) {
-	o := replica.ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, AwaitsRepair: true}
+func (l queueLog) pin(offset int64, maxBytes int, committed, plans bool) (replica.ReadResult, error) {
+	o := replica.ReadOptions{Offset: offset, MaxBytes: maxBytes, MinOne: true, LeaderEpoch: -1, LastFetchedEpoch: -1, AwaitsRepair: true, Plans: plans}
 	if committed {
 		o.Isolation = replica.ReadCommitted
 	}
@@ -75,7 +75,7 @@ func (l queueLog) Read(offset int64, maxBytes int, committed bool) ([]byte, []st
 }
 
 func (l queueLog) read(offset int64, maxBytes int, committed bool) ([]byte, []storage.AbortedTxn, error) {
-	r, err := l.pin(offset, maxBytes, committed)
+	r, err := l.pin(offset, maxBytes, committed, false)
 	if errors.Is(err, replica.ErrOpening) || errcode.Is[*storage.OffsetOutOfRangeError](err) { // it moves, or its start has moved
 		return nil, nil, nil
 	}
@@ -93,12 +93,12 @@ func (l queueLog) read(offset int64, maxBytes int, committed bool) ([]byte, []st
 
 // Size implements queue.Log. A fetch is not to wait at an error, or at the end of an old segment.
 func (l queueLog) Size(offset int64, maxBytes int, committed bool) int {
-	r, err := l.pin(offset, maxBytes, committed)
+	r, err := l.pin(offset, maxBytes, committed, true)
 	defer r.Slice.Release()
 	if err != nil || r.Older {
 		return maxBytes
 	}
-	return min(r.Slice.Size(), maxBytes)
+	return min(r.Slice.Size()+r.Slice.Spared, maxBytes)
 }
 
 // OffsetAt implements queue.Log. A new leader first waits until it knows the high watermark.

@@ -52,16 +52,15 @@ type Set struct {
 // New returns a set that is not opened yet.
 func New(o Options) *Set {
 	segments := segment.NewCache(0, o.Logger)
-	segments.SetReadCache(min(o.View.MemoryLimit()/readCacheShare, mostReadCache))
+	segments.SetReadCache(o.View.MemoryLimit() / 100 * readCachePercent)
 	return &Set{
 		FS: segments.FS(o.FS), Segments: segments, o: o, view: o.View,
 		files: map[string]*vfs.Watched{}, disks: map[uint64]*iosched.Scheduler{},
 	}
 }
 
-// Old records that were read from the disks may take 1/readCacheShare of the memory limit in the
-// page cache, and mostReadCache bytes at most.
-const readCacheShare, mostReadCache = 8, 1 << 30
+// readCachePercent is how much of the memory limit old records may take in the page cache.
+const readCachePercent = 66
 
 // schedulerOf returns the scheduler of the disk that has a path, or will have it. Directories on
 // one device share it. It is nil if the device is not known.

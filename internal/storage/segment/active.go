@@ -84,9 +84,15 @@ func (a *Active) largestTimestamp() int64 {
 }
 
 func (a *Active) floor(c column, key int64) mark {
+	m, _ := a.around(c, key)
+	return m
+}
+
+func (a *Active) around(c column, key int64) (floor, next mark) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.mu.index.floor(c, key)
+	marks := a.mu.index.marks
+	return around(len(marks), func(i int) mark { return marks[i] }, c, key)
 }
 
 // Append writes b, which is whole batches with the given headers, and makes them visible to

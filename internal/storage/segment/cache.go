@@ -107,7 +107,7 @@ func (c *Cache) open(s *Segment, write bool) (*Pin, error) {
 		log.DisableReadAhead()
 	}
 	p := &Pin{s: s, writable: write}
-	p.log = scheduledFile{log, p, iosched.Read}
+	p.log = scheduledFile{File: log, pin: p, class: iosched.Read, least: walkLoad}
 	p.refs.Store(2)
 	p.used.Store(true)
 	size, err := log.Size()
@@ -187,6 +187,9 @@ func (c *Cache) awaitRoom() error {
 
 // HasWaitingWriters reports whether a write waits because all open segments are in use.
 func (c *Cache) HasWaitingWriters() bool { return c.queued.Load() > 0 }
+
+// Len returns how many segments are open. It takes no lock.
+func (c *Cache) Len() int64 { return c.size.Load() }
 
 // Load returns how full the cache is, from 0 to 1 or more. It takes no lock.
 func (c *Cache) Load() float64 { return float64(c.size.Load()) / float64(c.max) }

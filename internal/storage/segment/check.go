@@ -2,8 +2,10 @@ package segment
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"slices"
+	"sync"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/iosched"
@@ -31,7 +33,8 @@ func (p *Pin) FirstUnverified(from, to int64) int64 {
 	cachedTo := to
 	if !p.isCached(from, to) { // asked first: a load marks its bytes before they are cached
 		cachedTo = from
-		for next := from/leastLoad*leastLoad + leastLoad; next < to && p.isCached(cachedTo, next); next += leastLoad {
+		const step = 64 << 10
+		for next := from/step*step + step; next < to && p.isCached(cachedTo, next); next += step {
 			cachedTo = next
 		}
 	}
@@ -39,15 +42,42 @@ func (p *Pin) FirstUnverified(from, to int64) int64 {
 }
 
 // MarkUnverified has the next reader of bytes [from, to) check them, even if they are cached.
-func (s *Segment) MarkUnverified(from, to int64) { s.unverified.add(from, to, nil) }
+func (s *Segment) MarkUnverified(from, to int64) { s.unverified.add(from, to) }
+
+// verifyWindow is how many bytes a verification reads at once: few enough for a processor's cache.
+const verifyWindow = 128 << 10
+
+var verifyWindows = sync.Pool{New: func() any { return new([verifyWindow]byte) }}
 
 // Verify is [Segment.Check] for a reader of a class that is about to send bytes [from, to). It
-// loads them into the page cache, and also checks what it has read ahead. upTo is the byte that the
-// check has reached, also after an error.
-func (p *Pin) Verify(class iosched.Class, from, to, end int64) (found []Damage, upTo int64, err error) {
-	memory := headerWindows.Get().(*[headerWindow]byte)
-	defer headerWindows.Put(memory)
-	return p.check(window{f: p.FileFor(class), buf: memory[:], loader: newLoader(p, class)}, from, to, end)
+// loads them into the page cache, and checks them from the first unverified one on. If another
+// reader is doing that, it waits for that one, or until ctx ends. upTo is the byte that the check
+// has reached, also after an error.
+func (p *Pin) Verify(ctx context.Context, class iosched.Class, from, to, end int64) (found []Damage, upTo int64, err error) {
+	for from = p.FirstUnverified(from, to); from < to; from = p.FirstUnverified(from, to) {
+		c, begun := p.s.unverified.beginCheck(from, to)
+		if begun {
+			return p.verify(c, class, end)
+		}
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+			return nil, from, ctx.Err()
+		}
+	}
+	return nil, to, nil
+}
+
+func (p *Pin) verify(c *runningCheck, class iosched.Class, end int64) (found []Damage, upTo int64, err error) {
+	p.load(class, c.from, c.to)
+	pos, due := p.scanStart(c.from)
+	memory := verifyWindows.Get().(*[verifyWindow]byte) // only now: a reader that waits for the disk holds none
+	defer verifyWindows.Put(memory)
+	p.s.unverified.beginReading(c)
+	w := window{f: &scheduledFile{File: p.log.File, pin: p, class: class}, buf: memory[:], loaded: c.to}
+	found, upTo, err = p.check(w, pos, due, c.byteRange, end)
+	p.s.unverified.endCheck(c, upTo)
+	return found, upTo, err
 }
 
 // Check verifies the batches that have some of bytes [from, to): their CRCs, and that their offsets
@@ -55,38 +85,32 @@ func (p *Pin) Verify(class iosched.Class, from, to, end int64) (found []Damage, 
 // are not led there. end is the first offset after the segment. f reads the .log file: the caller
 // may do so slowly. If the segment is truncated meanwhile, nothing was learnt.
 func (s *Segment) Check(p *Pin, f io.ReaderAt, from, to, end int64) (found []Damage, err error) {
-	found, _, err = p.check(window{f: f, buf: make([]byte, min(scanChunk, max(s.Size(), record.HeaderSize)))}, from, to, end)
+	pos, due := p.scanStart(from)
+	found, _, err = p.check(window{f: f, buf: make([]byte, min(scanChunk, max(s.Size(), record.HeaderSize)))}, pos, due, byteRange{from, to}, end)
 	return found, err
 }
 
-func (p *Pin) check(w window, from, to, end int64) (found []Damage, upTo int64, err error) {
-	s := p.s
-	pos, due := p.scanStart(from)
-	sc := p.scanner(w)
+// check begins at the batch that [Pin.scanStart] has returned.
+func (p *Pin) check(w window, pos, due int64, in byteRange, end int64) (found []Damage, upTo int64, err error) {
+	s, sc := p.s, p.scanner(w)
 	if s.writer == nil { // no CRC covers a batch's base offset; an active segment may have grown
 		sc.last = min(sc.last, end-1)
 	}
-	running := s.unverified.beginCheck()
-	if w.loader != nil {
-		w.loader.begin(from, to, running)
-	}
-	corrupt, upTo, err := s.findCorruption(sc, pos, due, byteRange{from, min(to, sc.end)}, end)
-	sc.discard()
+	corrupt, upTo, err := s.findCorruption(sc, pos, due, byteRange{in.from, min(in.to, sc.end)}, end)
 	if s.Size() < sc.end {
-		corrupt, upTo, err = nil, from, nil
+		return nil, in.from, nil
 	}
 	if len(corrupt) > 0 {
 		found = s.addCorruption(corrupt)
 	}
-	s.unverified.endCheck(running, from, upTo)
 	return found, upTo, err
 }
 
-// findCorruption checks the batches that have bytes of a range, and later ones that are loaded
-// already. It begins with the batch at pos, which has offset due or more, and returns the byte that
-// it has reached. The segment ends before offset end.
+// findCorruption checks the batches that have bytes of a range. It begins with the batch at pos,
+// which has offset due or more, and returns the byte that it has reached. The segment ends before
+// offset end.
 func (s *Segment) findCorruption(sc *scanner, pos, due int64, in byteRange, end int64) (found []corruption, upTo int64, err error) {
-	for pos < in.to || sc.isLoaded(pos) {
+	for pos < in.to {
 		if known := s.corruptionAt(pos); known != nil {
 			pos, due = known.to, known.To
 			continue
@@ -110,15 +134,6 @@ func (s *Segment) findCorruption(sc *scanner, pos, due int64, in byteRange, end 
 		pos, due = damage.to, damage.To
 	}
 	return found, pos, nil
-}
-
-// isLoaded reports whether the scanner's loader has read the whole batch at pos.
-func (r *scanner) isLoaded(pos int64) bool {
-	if r.loader == nil || pos+record.HeaderSize > r.loader.to {
-		return false
-	}
-	h, ok, _ := r.header(pos)
-	return ok && pos+int64(h.Size()) <= r.loader.to
 }
 
 // skip passes over the batch at pos without its CRC, if it ends before byte to and its neighbours

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ottla/internal/base/vfs"
+	"ottla/internal/storage/iosched"
 )
 
 // The first check of bytes of a segment that was opened finds the corruption there, and readers
@@ -48,7 +49,7 @@ func TestCheck(t *testing.T) {
 		if verified := p.FirstUnverified(from, from+1) > from; verified != (len(got) == 3) {
 			t.Errorf("bytes at %d: verified is %v", from, verified)
 		}
-		found, err := s.Check(p, p.File(), from, from+1, 30_000)
+		found, _, err := p.Verify(t.Context(), iosched.Read, from, from+1, 30_000)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -170,7 +170,7 @@ func (p *Pin) RestoreHeaders(from, to int64) bool {
 	}
 	memory := headerWindows.Get().(*[headerWindow]byte)
 	defer headerWindows.Put(memory)
-	r := p.scanner(window{f: p.File(), buf: memory[:]})
+	r := p.scanner(window{f: p.File(), buf: memory[:], sparse: true})
 	for pos, due := p.scanStart(from); pos < min(to, r.end); {
 		if known := s.corruptionAt(pos); known != nil {
 			pos, due = known.to, known.To
@@ -188,11 +188,17 @@ func (p *Pin) RestoreHeaders(from, to int64) bool {
 	return r.restored
 }
 
-// scanStart returns the position and the offset of an indexed batch whose header ends before byte
-// pos, or those of the segment's start. A scan from there has seen the predecessor of each header
-// with bytes from pos on.
+// scanStart returns the position and the offset of a batch from which a scan can check each header
+// with bytes from pos on. That is an indexed batch before those, or the segment's start, so that the
+// scan sees their predecessors. Those may long have left the page cache. So a batch at pos does
+// without them if other evidence confirms the two fields that its CRC does not cover.
 func (p *Pin) scanStart(pos int64) (start, due int64) {
-	m, err := p.floor(byPos, pos-record.HeaderSize)
+	m, next, err := p.around(byPos, pos-record.HeaderSize)
+	if int64(next.pos) == pos {
+		if h, ok := p.indexed(next); ok && p.s.confirmsEpoch(&h) {
+			return pos, h.BaseOffset
+		}
+	}
 	if err != nil || m.pos <= 0 {
 		return 0, p.s.Base
 	}
@@ -203,6 +209,27 @@ func (p *Pin) scanStart(pos int64) (start, due int64) {
 		return 0, p.s.Base
 	}
 	return at, h.BaseOffset
+}
+
+// indexed returns the header of an indexed batch, if the index confirms its offsets. ok is false for
+// the zero mark.
+func (p *Pin) indexed(m mark) (h record.Header, ok bool) {
+	if m.pos <= 0 {
+		return h, false
+	}
+	w := p.Walk(int64(m.pos), p.s.Size())
+	defer w.Close()
+	h, at, err := w.Next()
+	return h, err == nil && at == int64(m.pos) && h.BaseOffset >= p.s.Base && h.LastOffsetDelta >= 0 && h.LastOffset() == p.s.Base+int64(m.offset)
+}
+
+// confirmsEpoch reports whether the log's leader epochs confirm that of a batch.
+func (s *Segment) confirmsEpoch(h *record.Header) bool {
+	if s.Epochs == nil || s.IsDisplaced() {
+		return false
+	}
+	epoch, _ := s.Epochs.VerifiedEpoch(h.BaseOffset)
+	return epoch >= 0 && epoch == h.LeaderEpoch
 }
 
 // confirmsOffset reports whether the file has evidence for the base offset of the batch at pos,

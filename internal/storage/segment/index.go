@@ -208,23 +208,22 @@ func (x *index) load(f Files, size, limit int64, complete bool) (last mark, ok b
 	return last, n > 0, nil
 }
 
-// floor returns the last mark whose column is at most key, a zero one if there is none.
-func (x *index) floor(c column, key int64) mark {
-	i := sort.Search(len(x.marks), func(i int) bool { return x.marks[i].in(c) > key })
-	if i == 0 {
-		return mark{}
+// around returns the last of n marks whose column is at most key, and the one after it. Each is
+// zero if there is none.
+func around(n int, at func(int) mark, c column, key int64) (floor, next mark) {
+	i := sort.Search(n, func(i int) bool { return at(i).in(c) > key })
+	if i > 0 {
+		floor = at(i - 1)
 	}
-	return x.marks[i-1]
+	if i < n {
+		next = at(i)
+	}
+	return floor, next
 }
 
-// floorOffset returns the last entry of an offset index whose column is at most key, a zero one if
-// there is none.
-func floorOffset(b []byte, c column, key int64) mark {
-	at := func(i int) mark { return offsetLayout.decode(b[i*offsetLayout.size:]) }
-	if i := sort.Search(len(b)/offsetLayout.size, func(i int) bool { return at(i).in(c) > key }); i > 0 {
-		return at(i - 1)
-	}
-	return mark{}
+// aroundInFile is around for the entries of an offset index.
+func aroundInFile(b []byte, c column, key int64) (floor, next mark) {
+	return around(len(b)/offsetLayout.size, func(i int) mark { return offsetLayout.decode(b[i*offsetLayout.size:]) }, c, key)
 }
 
 // floorTime returns the last entry of a time index whose timestamp is at most ts; ok is false if

@@ -22,23 +22,20 @@ type window struct {
 	buf  []byte
 	at   int64 // position of buf[0] in the file
 	n    int   // bytes in buf
-	// loader, if set, has most bytes in buffers of its own.
-	loader *loader
+	// loaded, if positive, is the byte up to which the file was loaded for this window. It reads
+	// beyond that only what it is asked for.
+	loaded int64
+	// sparse is for a reader of headers. The window then reads one page, and more only while the
+	// headers are close together.
+	sparse bool
 }
 
 // bytes returns n bytes at pos. It may return fewer at the end of the file, and if n is more than a
 // batch header. They last until the next call.
 func (w *window) bytes(pos int64, n int) ([]byte, error) {
-	n = int(min(int64(n), w.end-pos))
-	if w.loader != nil {
-		if b := w.loader.bytes(pos, n); len(b) >= min(n, record.HeaderSize) {
-			return b[:min(n, len(b))], nil
-		}
-		w.loader.await(pos + int64(len(w.buf)))
-	}
-	n = min(n, len(w.buf))
+	n = int(min(int64(min(n, len(w.buf))), w.end-pos))
 	if pos < w.at || pos+int64(n) > w.at+int64(w.n) {
-		w.at, w.n = pos, int(min(int64(len(w.buf)), w.end-pos))
+		w.at, w.n = pos, int(min(w.readEnd(pos, int64(n)), pos+int64(len(w.buf)), w.end)-pos)
 		if got, err := w.f.ReadAt(w.buf[:w.n], pos); got < w.n {
 			w.n = 0
 			return nil, fmt.Errorf("read %s at %d: %w", w.path, pos, err)
@@ -47,16 +44,24 @@ func (w *window) bytes(pos int64, n int) ([]byte, error) {
 	return w.buf[pos-w.at:][:n], nil
 }
 
-// discard forgets the bytes that were read. It is called after the file has changed, and must be
-// the last call on a window with a loader.
-func (w *window) discard() {
-	if w.n = 0; w.loader != nil {
-		w.loader.release()
+// readEnd returns up to which byte to read for n bytes at pos, if the buffer allows.
+func (w *window) readEnd(pos, n int64) int64 {
+	switch {
+	case w.sparse:
+		if w.at < pos && pos < w.at+int64(w.n)+page {
+			n = max(n, 2*int64(w.n))
+		}
+		return (pos + n + page - 1) / page * page
+	case w.loaded > 0:
+		return max(pos+n, w.loaded)
 	}
+	return w.end
 }
 
-// headerWindow is how much a Walker reads at once: the stretch between two index entries, and room
-// for the batch that crosses it.
+// discard forgets the bytes that were read. It is called after the file has changed.
+func (w *window) discard() { w.n = 0 }
+
+// headerWindow is the most that a Walker reads at once.
 const headerWindow = 16 << 10
 
 var headerWindows = sync.Pool{New: func() any { return new([headerWindow]byte) }}
@@ -72,7 +77,7 @@ type Walker struct {
 // Walk begins at pos and ends at end; bytes. The Walker must be closed.
 func Walk(f vfs.File, pos, end int64) Walker {
 	memory := headerWindows.Get().(*[headerWindow]byte)
-	return Walker{window: window{f: f, path: f.Name(), end: end, buf: memory[:]}, memory: memory, pos: pos}
+	return Walker{window: window{f: f, path: f.Name(), end: end, buf: memory[:], sparse: true}, memory: memory, pos: pos}
 }
 
 // Close lets go of the Walker's memory, not of the file.
@@ -199,7 +204,11 @@ func (r *scanner) batch(pos, due int64) (h record.Header, bad string, err error)
 // crc returns the CRC-32C of bytes [from, to).
 func (r *scanner) crc(from, to int64) (crc uint32, err error) {
 	for from < to {
-		b, err := r.bytes(from, int(min(to-from, scanChunk)))
+		n := min(to-from, scanChunk)
+		if rest := r.at + int64(r.n) - from; from >= r.at && rest > 0 { // so that no byte is read twice
+			n = min(n, rest)
+		}
+		b, err := r.bytes(from, int(n))
 		if err != nil {
 			return 0, err
 		}

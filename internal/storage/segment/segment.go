@@ -103,7 +103,6 @@ type Pin struct {
 	writable bool
 	refs     atomic.Int64 // one is the segment's own
 	used     atomic.Bool  // since the cache last looked
-	loadedTo atomic.Int64 // where the last miss of the page cache has ended, in bytes
 }
 
 // Pin opens the segment's files, or shares them with others who have. It fails with fs.ErrNotExist
@@ -187,11 +186,30 @@ var errMisled = errors.New("index entry does not point to a matching batch")
 // io.EOF if there is none before byte end. A *CorruptError says that a batch on the way has no
 // intact header.
 func (p *Pin) Find(offset, end int64) (record.Header, int64, error) {
+	if header, pos, ok := p.findIndexed(offset, end); ok {
+		return header, pos, nil
+	}
 	header, start, pos, err := p.find(offset, end)
 	if p.RestoreHeaders(min(start, pos), pos+1) {
 		header, _, pos, err = p.find(offset, end)
 	}
 	return header, pos, err
+}
+
+// findIndexed is Find for an offset in an indexed batch, and reads only that batch's header. A
+// reader that continues a full response is at one, see [Pin.BatchesAround].
+func (p *Pin) findIndexed(offset, end int64) (h record.Header, pos int64, ok bool) {
+	if offset <= p.s.Base { // the first batch has no entry
+		return h, 0, false
+	}
+	_, m, _ := p.around(byOffset, offset-p.s.Base-1) // after an error it is zero
+	h, ok = p.indexed(m)
+	pos = int64(m.pos)
+	if !ok || h.BaseOffset > offset || h.LastOffset() < offset || pos+int64(h.Size()) > end {
+		return h, pos, false
+	}
+	to := pos + record.HeaderSize
+	return h, pos, p.s.unverified.first(pos, to) == to || p.s.confirmsEpoch(&h)
 }
 
 // find is Find by the headers as they are. It has read those from byte start to pos.
@@ -248,21 +266,38 @@ func (p *Pin) SearchStart(offset int64) int64 {
 	return max(0, int64(m.pos))
 }
 
+// BatchesAround returns the positions of the last indexed batch at or before byte pos, and of the
+// first after it, or else those of the segment's start and end. It reads only the index, which may
+// be corrupt.
+func (p *Pin) BatchesAround(pos int64) (before, after int64) {
+	m, next, _ := p.around(byPos, pos) // after an error both are zero
+	if after = int64(next.pos); after <= pos {
+		after = p.s.Size()
+	}
+	return min(int64(m.pos), pos), after
+}
+
 // floor returns the last indexed batch whose column is at most key. It is zero if there is none:
 // the first batch has no entry.
 func (p *Pin) floor(c column, key int64) (mark, error) {
-	if a := p.s.writer; a != nil {
-		return a.floor(c, key), nil
-	}
-	return p.floorSealed(c, key)
+	m, _, err := p.around(c, key)
+	return m, err
 }
 
-func (p *Pin) floorSealed(c column, key int64) (m mark, err error) {
-	if p.offsets == nil {
-		return mark{}, nil // it is missing, and could not be built anew
+// around returns the floor of a key, and the indexed batch after that one, or zero.
+func (p *Pin) around(c column, key int64) (floor, next mark, err error) {
+	if a := p.s.writer; a != nil {
+		floor, next = a.around(c, key)
+		return floor, next, nil
 	}
-	err = p.offsets.View(func(b []byte) { m = floorOffset(b, c, key) })
-	return m, err
+	return p.aroundSealed(c, key)
+}
+
+func (p *Pin) aroundSealed(c column, key int64) (floor, next mark, err error) {
+	if p.offsets != nil { // else it is missing, and could not be built anew
+		err = p.offsets.View(func(b []byte) { floor, next = aroundInFile(b, c, key) })
+	}
+	return floor, next, err
 }
 
 // scan walks from start to the batch that holds offset. If landing is not -1, the first batch must

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,7 +16,7 @@ const maxUnverified = 32
 // unverifiedBytes are the bytes of a segment that have come from the disk, and that no check has
 // seen since. Many goroutines may use it. The zero value has none.
 type unverifiedBytes struct {
-	any atomic.Bool // whether there are ranges, so that readers of fresh bytes take no lock
+	any atomic.Bool // whether there are ranges or checks, so that readers of fresh bytes take no lock
 	mu  struct {
 		sync.Mutex
 		ranges []byteRange // in order; no two touch
@@ -26,28 +25,26 @@ type unverifiedBytes struct {
 	}
 }
 
-// A runningCheck is a check that has begun. unverifiedBytes.mu guards it.
+// A runningCheck is a check that has begun. Its bytes count as unverified until it ends, and no
+// other check has any of them.
 type runningCheck struct {
-	// reloaded includes all bytes that others have added since. The check may have seen an earlier
-	// read of them.
-	reloaded byteRange
+	byteRange
+	ended chan struct{}
 }
 
-// add notes that bytes [from, to) are unverified. by is the check that is going to read them, or
-// nil.
-func (u *unverifiedBytes) add(from, to int64, by *runningCheck) {
+// add notes that bytes [from, to) are unverified.
+func (u *unverifiedBytes) add(from, to int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addLocked(from, to)
+}
+
+func (u *unverifiedBytes) addLocked(from, to int64) {
 	if from >= to {
 		return
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, c := range u.mu.checks {
-		if c != by {
-			c.reloaded = byteRange{min(c.reloaded.from, from), max(c.reloaded.to, to)}
-		}
-	}
 	if u.mu.sealed != nil {
-		u.mu.sealed.add(from, to, nil)
+		u.mu.sealed.add(from, to)
 	}
 	i, j := u.overlappingLocked(from-1, to+1)
 	if i < j {
@@ -64,27 +61,49 @@ func (u *unverifiedBytes) first(from, to int64) int64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if i, j := u.overlappingLocked(from, to); i < j {
-		return max(from, u.mu.ranges[i].from)
+		to = max(from, u.mu.ranges[i].from)
+	}
+	for _, c := range u.mu.checks {
+		if c.from < to && from < c.to {
+			to = max(from, c.from)
+		}
 	}
 	return to
 }
 
-// beginCheck is called before a check reads its first byte. endCheck must follow.
-func (u *unverifiedBytes) beginCheck() *runningCheck {
-	c := &runningCheck{reloaded: byteRange{from: math.MaxInt64}}
+// beginCheck begins a check of bytes [from, to), which endCheck has to end. If another check has
+// some of them, it returns that one instead, and false.
+func (u *unverifiedBytes) beginCheck(from, to int64) (c *runningCheck, begun bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if i := slices.IndexFunc(u.mu.checks, func(c *runningCheck) bool { return c.from < to && from < c.to }); i >= 0 {
+		return u.mu.checks[i], false
+	}
+	c = &runningCheck{byteRange{from, to}, make(chan struct{})}
 	u.mu.checks = append(u.mu.checks, c)
-	return c
+	u.any.Store(true)
+	return c, true
 }
 
-// endCheck ends a check that has verified bytes [from, to).
-func (u *unverifiedBytes) endCheck(c *runningCheck, from, to int64) {
+// beginReading is called before a check reads its first byte. Bytes that are added after it stay
+// unverified, since the check may have seen an earlier read of them.
+func (u *unverifiedBytes) beginReading(c *runningCheck) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if i, j := u.overlappingLocked(c.from, c.to); i < j {
+		rest := []byteRange{{u.mu.ranges[i].from, c.from}, {c.to, u.mu.ranges[j-1].to}}
+		u.replaceLocked(i, j, slices.DeleteFunc(rest, func(r byteRange) bool { return r.from >= r.to })...)
+	}
+}
+
+// endCheck ends a check that has verified its bytes before upTo.
+func (u *unverifiedBytes) endCheck(c *runningCheck, upTo int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.addLocked(max(c.from, upTo), c.to)
 	u.mu.checks = slices.DeleteFunc(u.mu.checks, func(other *runningCheck) bool { return other == c })
-	u.removeLocked(from, min(to, c.reloaded.from))
-	u.removeLocked(max(from, c.reloaded.to), to)
+	u.any.Store(len(u.mu.ranges)+len(u.mu.checks) > 0)
+	close(c.ended)
 }
 
 // passTo gives all unverified bytes, also later ones, to the segment that a seal has made of this
@@ -94,7 +113,10 @@ func (u *unverifiedBytes) passTo(sealed *unverifiedBytes) {
 	defer u.mu.Unlock()
 	u.mu.sealed = sealed
 	for _, r := range u.mu.ranges {
-		sealed.add(r.from, r.to, nil)
+		sealed.add(r.from, r.to)
+	}
+	for _, c := range u.mu.checks {
+		sealed.add(c.from, c.to)
 	}
 }
 
@@ -108,15 +130,6 @@ func (u *unverifiedBytes) overlappingLocked(from, to int64) (i, j int) {
 		j++
 	}
 	return i, j
-}
-
-func (u *unverifiedBytes) removeLocked(from, to int64) {
-	i, j := u.overlappingLocked(from, to)
-	if i == j {
-		return
-	}
-	rest := []byteRange{{u.mu.ranges[i].from, from}, {to, u.mu.ranges[j-1].to}}
-	u.replaceLocked(i, j, slices.DeleteFunc(rest, func(r byteRange) bool { return r.from >= r.to })...)
 }
 
 // replaceLocked replaces the ranges at the indexes [i, j).
@@ -133,5 +146,5 @@ func (u *unverifiedBytes) replaceLocked(i, j int, by ...byteRange) {
 		all = slices.Delete(all, closest, closest+1)
 	}
 	u.mu.ranges = all
-	u.any.Store(len(all) > 0)
+	u.any.Store(len(all)+len(u.mu.checks) > 0)
 }

@@ -12,25 +12,31 @@ func TestUnverifiedBytes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var u unverifiedBytes
 	var addedAt [size]int // the step that has last added an unverified byte; 0 for a verified one
-	running := map[*runningCheck]int{}
+	readsSince := map[*runningCheck]int{}
 	var checks []*runningCheck
 	for step := 1; step < 5000; step++ {
 		from := rng.Int64N(size)
 		to := min(size, from+1+rng.Int64N(20))
 		switch rng.IntN(3) {
 		case 0:
-			u.add(from, to, nil)
+			u.add(from, to)
 			for i := from; i < to; i++ {
 				addedAt[i] = step
 			}
 		case 1:
-			c := u.beginCheck()
-			checks, running[c] = append(checks, c), step
+			if c, begun := u.beginCheck(from, to); begun {
+				u.beginReading(c)
+				checks, readsSince[c] = append(checks, c), step
+			} else if c.to <= from || to <= c.from {
+				t.Fatalf("a check of [%d, %d) waits for one of %v", from, to, c.byteRange)
+			}
 		}
 		if len(checks) > rng.IntN(4) {
-			u.endCheck(checks[0], from, to)
-			for i := from; i < to; i++ {
-				if addedAt[i] < running[checks[0]] {
+			c := checks[0]
+			upTo := c.to - rng.Int64N(2) // it may fail before its end
+			u.endCheck(c, upTo)
+			for i := c.from; i < upTo; i++ {
+				if addedAt[i] < readsSince[c] {
 					addedAt[i] = 0
 				}
 			}
@@ -45,7 +51,12 @@ func TestUnverifiedBytes(t *testing.T) {
 			t.Fatalf("there are %d ranges", n)
 		}
 	}
-	u.endCheck(u.beginCheck(), 0, size)
+	for _, c := range checks {
+		u.endCheck(c, c.from)
+	}
+	all, _ := u.beginCheck(0, size)
+	u.beginReading(all)
+	u.endCheck(all, size)
 	if first := u.first(0, size); first != size {
 		t.Errorf("byte %d is unverified after a check of all", first)
 	}
@@ -56,6 +67,8 @@ func TestSealKeepsUnverifiedBytes(t *testing.T) {
 	a := create(t, newMem(t), newCache(10), 0)
 	fill(t, a, 0, 100)
 	a.MarkUnverified(100, 200)
+	running, _ := a.unverified.beginCheck(100, 150)
+	a.unverified.beginReading(running)
 	sealed, err := a.Seal()
 	if err != nil {
 		t.Fatal(err)

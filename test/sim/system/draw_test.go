@@ -43,7 +43,7 @@ const usualChance = 60
 
 func drawPlan(seed uint64) plan {
 	d := &draw{Rand: rand.New(rand.NewPCG(seed, 0))}
-	isFree := !*mirrorFlag && !*registryFlag && !*tablesFlag && !*disksFlag && !*stallsFlag
+	isFree := !*mirrorFlag && !*registryFlag && !*tablesFlag && !*coldFlag && !*disksFlag && !*stallsFlag
 	switch kind := d.IntN(100); {
 	case *disksFlag || isFree && kind < disksChance:
 		d.drawDiskPlan()
@@ -84,6 +84,7 @@ func (d *draw) drawSwarmPlan(seed uint64) {
 	if !d.hasAny("mirror") && (seed >= firstTablesSeed && d.chance(tablesChance) || *tablesFlag) {
 		d.drawTables()
 	}
+	d.drawLittleMemory()
 }
 
 func (d *draw) drawCluster() {

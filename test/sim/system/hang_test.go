@@ -112,9 +112,9 @@ func (f hangingFile) SendTo(w io.Writer, off, n int64) (int64, error) {
 	return f.File.SendTo(w, off, n)
 }
 
-func (f hangingFile) Prefetch(b []byte, off int64) int {
-	f.awaitRead(off, int64(len(b)))
-	return f.File.Prefetch(b, off)
+func (f hangingFile) Prefetch(off, n int64) {
+	f.awaitRead(off, int64(int(n)))
+	f.File.Prefetch(off, n)
 }
 
 func (f hangingFile) WriteAt(b []byte, off int64) (int, error) {

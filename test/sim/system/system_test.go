@@ -50,6 +50,7 @@ var (
 	registryFlag = flag.Bool("registry", false, "draw only clusters with a schema registry; a seed then has another plan")
 	mirrorFlag   = flag.Bool("mirror", false, "give each drawn plan a mirror; a seed then has another plan")
 	tablesFlag   = flag.Bool("tables", false, "give tables to each drawn plan that can have them; a seed then has another plan")
+	coldFlag     = flag.Bool("cold", false, "give little memory and a cold page cache to each drawn plan that can have them; a seed then has another plan")
 	disksFlag    = flag.Bool("disks", false, "draw only short plans in which file operations fail; a seed then has another plan")
 	stallsFlag   = flag.Bool("stalls", false, "draw only plans with one long fault, which health has to name; a seed then has another plan")
 	withFlag     = flag.String("with", "", "skip the seeds whose plan has none of these `operations`, separated by commas")
