@@ -13,6 +13,8 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/test/bench/clicks"
 )
 
 // keyed measures acks=all as an ordinary application sees it. Its producers are franz-go's, with
@@ -26,6 +28,7 @@ func keyed(ctx context.Context, args []string, out io.Writer) error {
 	producers := f.Int("conns", 2, "producers")
 	rate := f.Int("rate", 5000, "records a second, of all producers together; 0: as many as go")
 	size := f.Int("record-size", 1000, "bytes of a record's value")
+	asJSON := f.Bool("json", false, "values are clicks in a shop, of about 500 bytes, and not random bytes")
 	consume := f.Bool("consume", false, "also measure the time until a consumer in a group has the records")
 	warm := f.Duration("warm", 2*time.Second, "time before the measurement")
 	length := f.Duration("time", 15*time.Second, "time of the measurement")
@@ -44,13 +47,10 @@ func keyed(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	l := &keyedLoad{partitions: int32(f.partitions), value: make([]byte, *size), stamp: *consume}
+	l := &keyedLoad{partitions: int32(f.partitions), values: newValues(*size, *asJSON), stamp: *consume}
 	l.mu.latency = newHistogram()
 	if *rate > 0 {
 		l.interval = time.Duration(*producers) * time.Second / time.Duration(*rate)
-	}
-	for i := dueBytes; i < len(l.value); i++ {
-		l.value[i] = byte(rand.N(256))
 	}
 	clients := make([]*kgo.Client, *producers)
 	for i := range clients {
@@ -85,10 +85,26 @@ func keyed(ctx context.Context, args []string, out io.Writer) error {
 	return r.print(out, f.labels, "")
 }
 
+// newValues returns so many different values that a broker rarely sees one twice within a MiB. Each
+// begins with dueBytes of zeros.
+func newValues(size int, asJSON bool) (values [][]byte) {
+	random := rand.NewChaCha8([32]byte{})
+	for n, bytes := int64(0), 0; bytes < 32<<20 && n < 1<<16; n++ {
+		value := make([]byte, size)
+		if asJSON {
+			value = append(value[:dueBytes:dueBytes], clicks.JSON(n, len(clicks.TextFields))...)
+		} else {
+			_, _ = random.Read(value[dueBytes:]) // it does not fail
+		}
+		values, bytes = append(values, value), bytes+len(value)
+	}
+	return values
+}
+
 // A keyedLoad is what the producers of [keyed] share.
 type keyedLoad struct {
 	partitions int32
-	value      []byte
+	values     [][]byte
 	interval   time.Duration // between two records of a producer; 0: no pause
 	stamp      bool          // measured records say when they were due, for a consumer
 	from, to   time.Time     // of the measurement
@@ -96,6 +112,7 @@ type keyedLoad struct {
 		sync.Mutex
 		latency      *hdrhistogram.Histogram // µs, of the records that were due during the measurement
 		measured     int64                   // records that were acknowledged during it
+		bytes        int64                   // of their values
 		acknowledged int64                   // all, without those of connect
 		err          error                   // the first
 	}
@@ -111,7 +128,7 @@ func (l *keyedLoad) connect(ctx context.Context, f *flags) (*kgo.Client, error) 
 	}
 	first := make([]*kgo.Record, l.partitions)
 	for p := range first {
-		first[p] = &kgo.Record{Partition: int32(p), Value: l.value}
+		first[p] = &kgo.Record{Partition: int32(p), Value: l.values[0]}
 	}
 	if err := client.ProduceSync(ctx, first...).FirstErr(); err != nil {
 		client.Close()
@@ -140,7 +157,7 @@ func (l *keyedLoad) measure(ctx context.Context, f *flags, clients []*kgo.Client
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r, err := m.result(l.mu.measured*int64(len(l.value)), l.mu.measured)
+	r, err := m.result(l.mu.bytes, l.mu.measured)
 	if err := errors.Join(err, l.mu.err); err != nil {
 		return nil, err
 	}
@@ -160,16 +177,16 @@ func (l *keyedLoad) produce(ctx context.Context, client *kgo.Client, began time.
 			break
 		}
 		time.Sleep(time.Until(due))
-		value := l.value
+		value := l.values[rand.N(len(l.values))]
 		if l.stamp && !due.Before(l.from) {
 			value = stampDue(value, due)
 		}
-		client.Produce(ctx, &kgo.Record{Partition: rand.N(l.partitions), Value: value}, func(_ *kgo.Record, err error) { l.acknowledge(due, err) })
+		client.Produce(ctx, &kgo.Record{Partition: rand.N(l.partitions), Value: value}, func(r *kgo.Record, err error) { l.acknowledge(due, len(r.Value), err) })
 	}
 	return client.Flush(ctx)
 }
 
-func (l *keyedLoad) acknowledge(due time.Time, err error) {
+func (l *keyedLoad) acknowledge(due time.Time, bytes int, err error) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,5 +202,6 @@ func (l *keyedLoad) acknowledge(due time.Time, err error) {
 	}
 	if !now.Before(l.from) && now.Before(l.to) {
 		l.mu.measured++
+		l.mu.bytes += int64(bytes)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"slices"
+
+	"ottla/test/bench/clicks"
 )
 
 // metadata is the part of an Iceberg table's metadata that the benchmark checks.
@@ -70,11 +72,11 @@ func (m metadata) check(rows int64) error {
 		return fmt.Errorf("the table has %d rows, not %d", got, rows)
 	}
 	for _, s := range m.Schemas {
-		if slices.Contains(s.Fields, struct{ Name string }{textFields[0]}) {
+		if slices.Contains(s.Fields, struct{ Name string }{clicks.TextFields[0]}) {
 			return nil
 		}
 	}
-	return fmt.Errorf("the table has no column %s, so the events were not decoded", textFields[0])
+	return fmt.Errorf("the table has no column %s, so the events were not decoded", clicks.TextFields[0])
 }
 
 // request sends an HTTP request without a body. It decodes the response unless into is nil.
