@@ -55,9 +55,10 @@ type committer struct {
 	prompt, bulk commitLane
 	// assembling is a slot for the worker that fills a batch and begins its commit. So the entries
 	// of a log are in the order of their commits.
-	assembling chan struct{}
-	grow       chan struct{} // one slot: the journal wants to grow
-	sweeper    sweeper
+	assembling   chan struct{}
+	compressFrom time.Time     // see compress; assembling guards it
+	grow         chan struct{} // one slot: the journal wants to grow, or to compress
+	sweeper      sweeper
 }
 
 func newCommitter(d *Dir) *committer {
@@ -189,6 +190,7 @@ func (c *committer) commit(lane *commitLane) *group {
 		lane.add()
 		return g
 	}
+	c.compress(g.batch)
 	begun, bytes := time.Now(), g.batch.Bytes()
 	if lane.class.IsCommit() {
 		// The prompt lane never waits for its permit, so it can take it here, with the exact size.
@@ -339,6 +341,9 @@ const leastGrowth = 256 << 10
 func (c *committer) keepGrowing(ctx context.Context) {
 	for awaitWake(ctx, c.grow) {
 		j := c.journal.Load()
+		if c.d.o.CompressJournal() && !j.AllowsCompression() {
+			c.noteError(j.AllowCompression())
+		}
 		n := min(j.WantedGrowth(), max(c.d.disk.Piece(), leastGrowth))
 		permit := c.d.disk.Begin(iosched.Checkpoint, n)
 		n, err := j.Grow(n)

@@ -3,6 +3,7 @@ package storage
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"ottla/internal/storage/iosched"
 	"ottla/internal/storage/journal"
@@ -16,9 +17,10 @@ type commitLane struct {
 	mu    struct {
 		sync.Mutex
 		due        []dueLog
-		workers    int  // that have begun
-		depth      int  // how many may
-		collecting bool // a worker has yet to call take
+		workers    int       // that have begun
+		depth      int       // how many may
+		collecting bool      // a worker has yet to call take
+		paced      time.Time // until when the commits so far last, at one in smallCommitEvery
 		idle       []*group
 	}
 }
@@ -62,15 +64,34 @@ func (n *commitLane) admitLocked() bool {
 	if n.mu.collecting || len(n.mu.due) == 0 || n.mu.workers >= n.mu.depth {
 		return false
 	}
+	if n.mu.depth > 1 {
+		now := time.Now()
+		if n.mu.workers > 0 && now.Before(n.mu.paced) && n.dueBytesLocked(smallCommit) < smallCommit {
+			return false
+		}
+		n.mu.paced = now.Add(min(max(n.mu.paced.Sub(now), -commitBurst)+smallCommitEvery, commitBurst))
+	}
 	n.mu.collecting = true
 	n.mu.workers++
 	return true
 }
 
+// A volume allows some 3,000 requests a second, and a commit takes one however small it is. So
+// commits of less than smallCommit bytes overlap others only while those are no more than one in
+// smallCommitEvery, over the last commitBurst. Otherwise they wait for one in flight to end.
+const (
+	smallCommit                   = 4 << 10
+	smallCommitEvery, commitBurst = 1500 * time.Microsecond, 15 * time.Millisecond
+)
+
 // dueBytes returns the bytes of the due logs, up to most.
-func (n *commitLane) dueBytes(most int64) (bytes int64) {
+func (n *commitLane) dueBytes(most int64) int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.dueBytesLocked(most)
+}
+
+func (n *commitLane) dueBytesLocked(most int64) (bytes int64) {
 	for i := 0; i < len(n.mu.due) && bytes < most; i++ {
 		bytes += n.mu.due[i].bytes
 	}

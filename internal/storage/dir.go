@@ -67,6 +67,9 @@ type DirOptions struct {
 	// Compaction gives the settings of compaction; nil: logs are not compacted. It is called before
 	// each look for something to compact.
 	Compaction func() CompactionConfig
+	// CompressJournal reports whether every release that may open the directory reads compressed
+	// commits; nil: no.
+	CompressJournal func() bool
 	// Space says what to do when the disk gets full; nil: nothing, and no room is kept. It is
 	// called every second.
 	Space func() SpaceConfig
@@ -114,6 +117,9 @@ func (o *DirOptions) defaults() {
 	o.Confirmer = cmp.Or(o.Confirmer, standalone)
 	if o.Space == nil {
 		o.Space = func() SpaceConfig { return SpaceConfig{} }
+	}
+	if o.CompressJournal == nil {
+		o.CompressJournal = func() bool { return false }
 	}
 	if o.Quarantine == nil {
 		o.Quarantine = DefaultQuarantineConfig

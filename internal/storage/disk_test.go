@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/base/vfs"
 	"ottla/internal/storage/iosched"
+	"ottla/internal/storage/journal"
 	"ottla/internal/storage/segment"
 )
 
@@ -94,14 +95,33 @@ func TestCommitBesideFlush(t *testing.T) {
 // end in any order, beside checkpoints, rolls and truncations.
 func TestOverlappingPowerCuts(t *testing.T) {
 	t.Parallel()
+	if most, _ := cutPowerOfSlowDisk(t, 120, 20, DirOptions{JournalBytes: journal.MinBytes}); most < 3 {
+		t.Errorf("at most %d commits have overlapped", most)
+	}
+}
+
+// TestCompressedPowerCuts is the same with commits that are compressed, once that is allowed.
+func TestCompressedPowerCuts(t *testing.T) {
+	t.Parallel()
+	for _, allowed := range []bool{false, true} {
+		_, last := cutPowerOfSlowDisk(t, 32, 17<<10, DirOptions{JournalBytes: 2 << 20, CompressJournal: func() bool { return allowed }})
+		if compressed := last < leastCompressed; compressed != allowed {
+			t.Errorf("with compression allowed: %t, the last commit has %d bytes", allowed, last)
+		}
+	}
+}
+
+// cutPowerOfSlowDisk appends records of a size, and checks the disk after a power cut at each change.
+// It returns how many commits have overlapped at most, and the bytes of the last.
+func cutPowerOfSlowDisk(t *testing.T, appends, size int, o DirOptions) (most, lastBytes int) {
 	synctest.Test(t, func(t *testing.T) {
-		s, topics := newJournalScript(t), []string{"plain", "other"}
+		s, topics := newJournalScriptAs(t, o), []string{"plain", "other"}
 		for _, topic := range topics {
 			s.create(topic, topicID)
 			s.logs[topic].OnDurable(func() { s.acknowledge(topic) })
 		}
 		var cuts []powerCut
-		var commits, most int
+		var commits int
 		rng := rand.New(rand.NewPCG(1, 0))
 		s.fsys.Inject(func(op vfs.Op) error {
 			if op.Kind != vfs.OpSync && op.Kind != vfs.OpRename && op.Kind != vfs.OpTruncate {
@@ -113,7 +133,7 @@ func TestOverlappingPowerCuts(t *testing.T) {
 			delay := time.Duration(600+rng.IntN(1500)) * time.Microsecond
 			if isCommit {
 				commits++
-				most = max(most, commits)
+				most, lastBytes = max(most, commits), op.Bytes
 			}
 			s.mu.Unlock()
 			time.Sleep(delay)
@@ -124,9 +144,9 @@ func TestOverlappingPowerCuts(t *testing.T) {
 			}
 			return nil
 		})
-		for i := range 120 {
+		for i := range appends {
 			topic := topics[i/3%2]
-			s.append(topic, 20)
+			s.append(topic, size)
 			s.logs[topic].SyncTo(s.logs[topic].End().Offset)
 			switch time.Sleep(400 * time.Microsecond); i % 30 {
 			case 9:
@@ -144,8 +164,37 @@ func TestOverlappingPowerCuts(t *testing.T) {
 		for _, c := range cuts {
 			c.check(t, c.disk)
 		}
-		if most < 3 {
-			t.Errorf("at most %d commits have overlapped", most)
+	})
+	return most, lastBytes
+}
+
+// Thousands of small appends a second, as of offset commits, take a commit at a time.
+func TestSmallCommitsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newJournalScriptAs(t, DirOptions{})
+		defer kill(t, s.dirs...)
+		s.create("t", topicID)
+		s.fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync {
+				time.Sleep(1200 * time.Microsecond)
+			}
+			return nil
+		})
+		commits := func() int64 { return s.dirs[0].Disk().Stats().Classes[iosched.Commit].Operations }
+		l, before := s.logs["t"], int64(0)
+		for i := range 6000 {
+			if i == 2000 { // the scheduler knows the disk by now
+				before = commits()
+			}
+			mustAppend(t, l, 1, 20, 1)
+			l.SyncTo(l.End().Offset)
+			if i < 10 {
+				time.Sleep(50 * time.Millisecond)
+			}
+			time.Sleep(250 * time.Microsecond)
+		}
+		if n, waiting := commits()-before, l.End().Offset-l.DurableOffset(); n > 900 || waiting > 12 {
+			t.Errorf("4,000 appends in a second take %d commits, and %d of them wait", n, waiting)
 		}
 	})
 }

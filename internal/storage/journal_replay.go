@@ -17,16 +17,18 @@ import (
 	"ottla/internal/storage/segment"
 )
 
-// replayBytes is the size of the writes of a replay.
-const replayBytes = 1 << 20
+// replayBytes is the size of the writes of a replay. It holds about passBytes of decompressed
+// entries in memory.
+const replayBytes, passBytes = 1 << 20, 32 << 20
 
 // A journalReplay copies the entries of a log directory's journal into their segment files, before
 // any log is opened. It writes only bytes that were at the same place before (see binding), and
 // marks the journal as replayed only when they are synced. So it can be interrupted and repeated.
 type journalReplay struct {
 	fs      vfs.FS
-	dir     string   // the log directory
-	file    vfs.File // the journal
+	dir     string       // the log directory
+	file    vfs.File     // the journal
+	data    journal.Data // of the logs that are being replayed
 	threads int
 	// apply is called with the entries that apply to the segment file at path, ordered by position.
 	// If it is nil, the replay only finds out how far the logs were durable.
@@ -149,8 +151,31 @@ func (r *journalReplay) run(c journal.Contents) []replayedLog {
 		byToken, entries = append(byToken, entries[:n]), entries[n:]
 	}
 	logs := make([]replayedLog, len(byToken))
-	concurrently(r.threads, len(logs), func(i int) { logs[i] = r.log(byToken[i]) })
+	for first, rest := 0, c.Entries; first < len(logs); {
+		n, entries := nextPass(byToken[first:])
+		var err error
+		if r.apply != nil {
+			r.data, err = journal.Load(r.file, rest[:entries])
+		}
+		if err != nil {
+			return []replayedLog{{err: err}}
+		}
+		concurrently(r.threads, n, func(i int) { logs[first+i] = r.log(byToken[first+i]) })
+		first, rest = first+n, rest[entries:]
+	}
 	return logs
+}
+
+// nextPass returns how many of the first logs are replayed together, and their number of entries.
+// A compressed commit has entries of many logs, so each pass decompresses it again.
+func nextPass(byToken [][]journal.Stored) (logs, entries int) {
+	for bytes := int64(0); logs < len(byToken) && bytes < passBytes; logs++ {
+		for i := range byToken[logs] {
+			bytes += byToken[logs][i].CompressedBytes()
+		}
+		entries += len(byToken[logs])
+	}
+	return logs, entries
 }
 
 // runLength returns how many entries at the front belong together, pair by pair.
@@ -226,7 +251,7 @@ func (r *journalReplay) eachRun(entries []journal.Stored, f func(data []byte, po
 		for _, e := range entries[:n] {
 			at := len(buf)
 			buf = slices.Grow(buf, int(e.Bytes))[:at+int(e.Bytes)]
-			if n, err := r.file.ReadAt(buf[at:], e.At); n < int(e.Bytes) {
+			if err := r.data.Read(buf[at:], &e); err != nil {
 				return err
 			}
 		}

@@ -59,10 +59,16 @@ func journalConfig(topic string) LogConfig {
 	return c
 }
 
-func loadJournalDirs(t *testing.T, fsys vfs.FS) (dirs []*Dir) {
+func loadJournalDirs(t *testing.T, fsys vfs.FS) []*Dir {
 	t.Helper()
-	for _, path := range journalDirs {
-		dirs = append(dirs, loaded(t, DirOptions{FS: fsys, Path: path, JournalBytes: journal.MinBytes, LogConfig: journalConfig}))
+	return loadJournalDirsAs(t, DirOptions{FS: fsys, JournalBytes: journal.MinBytes})
+}
+
+func loadJournalDirsAs(t *testing.T, o DirOptions) (dirs []*Dir) {
+	t.Helper()
+	for _, o.Path = range journalDirs {
+		o.LogConfig = journalConfig
+		dirs = append(dirs, loaded(t, o))
 	}
 	return dirs
 }
@@ -77,8 +83,13 @@ func kill(t *testing.T, dirs ...*Dir) {
 }
 
 func newJournalScript(t *testing.T) *journalScript {
+	return newJournalScriptAs(t, DirOptions{JournalBytes: journal.MinBytes})
+}
+
+func newJournalScriptAs(t *testing.T, o DirOptions) *journalScript {
 	s := &journalScript{t: t, fsys: newMem(t), logs: map[string]*Log{}, promises: map[string]promise{}}
-	s.dirs = loadJournalDirs(t, s.fsys)
+	o.FS = s.fsys
+	s.dirs = loadJournalDirsAs(t, o)
 	return s
 }
 

@@ -27,6 +27,9 @@ const (
 	// has to be filled with zeros first. A larger one would save little: by then the average log
 	// has had two write-backs, and the sync adds two requests for metadata to them.
 	sweepBytesPerLog, leastSweepBytes = 2 * leastWriteback, 8 << 20
+	// A start after a power failure reads and writes those bytes, which takes a cloud volume a second
+	// for each mostSweepBytes. They are exceeded only if a sync would write less than a request costs.
+	mostSweepBytes, leastBytesPerLog = 128 << 20, 32 << 10
 	// sweepStep is how often a sweep syncs the logs that have become due.
 	sweepStep = 50 * time.Millisecond
 	// logsPerThread is how many due logs a step syncs one after the other, before it takes a second
@@ -67,12 +70,15 @@ func timeToSync(queued int) time.Duration {
 }
 
 // bytesToSync is like timeToSync for the bytes of later commits.
-func bytesToSync(queued int) int64 { return max(leastSweepBytes, int64(queued+1)*sweepBytesPerLog) }
+func bytesToSync(queued int) int64 {
+	logs := int64(queued + 1)
+	return max(leastSweepBytes, min(logs*sweepBytesPerLog, max(mostSweepBytes, logs*leastBytesPerLog)))
+}
 
-// progress returns which part of the log's allowance is spent by a time, during which commits took
-// so many bytes of a journal with a capacity.
-func (l journaledLog) progress(elapsed time.Duration, used, capacity int64) float64 {
-	return max(float64(elapsed)/float64(l.within), float64(used)/min(float64(l.bytes), sweepShare*float64(capacity)))
+// progress returns which part of the log's allowance is spent by a time, and by the commits between
+// two marks of a journal with a capacity.
+func (l journaledLog) progress(elapsed time.Duration, from, to journal.Mark, capacity int64) float64 {
+	return max(float64(elapsed)/float64(l.within), float64(to.RawBytesSince(from))/float64(l.bytes), float64(to.BytesSince(from))/(sweepShare*float64(capacity)))
 }
 
 func (s *sweeper) init(d *Dir) {
@@ -114,7 +120,7 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 			return err
 		}
 		var due []journaledLog
-		due, owed = s.takeDue(j, owed, time.Since(began), j.Mark().BytesSince(mark))
+		due, owed = s.takeDue(j, owed, time.Since(began), mark)
 		s.putBack(s.flush(due))
 		if err := s.d.health.err(); err != nil {
 			return err
@@ -134,10 +140,10 @@ func (s *sweeper) sweep(ctx context.Context, j *journal.Journal) error {
 	}
 }
 
-// takeDue takes the logs out of the queue that are to be synced after a step, which took some time
-// and so many bytes of the journal. owed is the fraction of a log that was due before, and rest the
+// takeDue takes the logs out of the queue that are to be synced after a step, which began at a mark
+// and took some time. owed is the fraction of a log that was due before, and rest the
 // one that is now.
-func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, used int64) (due []journaledLog, rest float64) {
+func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, began journal.Mark) (due []journaledLog, rest float64) {
 	crowded := s.d.cache.Load() > cacheFull
 	now, mark, capacity := time.Now(), j.Mark(), j.Capacity()
 	s.mu.Lock()
@@ -148,8 +154,8 @@ func (s *sweeper) takeDue(j *journal.Journal, owed float64, took time.Duration, 
 			continue // the last log of a commit stands for all
 		}
 		// This log and those before it have to be synced in the time that it has left.
-		step := l.progress(took, used, capacity)
-		left := max(0, 1-l.progress(now.Sub(l.since), mark.BytesSince(l.mark), capacity))
+		step := l.progress(took, began, mark, capacity)
+		left := max(0, 1-l.progress(now.Sub(l.since), l.mark, mark, capacity))
 		more = max(more, (float64(i+1)-owed)*step/(step+left))
 	}
 	n := min(int(owed+more+1e-9), len(s.mu.queue))

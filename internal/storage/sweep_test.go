@@ -122,7 +122,7 @@ func TestSweepOfVeryManyLogs(t *testing.T) {
 			for owed := 0.0; len(s.mu.queue) > 0; {
 				time.Sleep(time.Second)
 				var due []journaledLog
-				due, owed = s.takeDue(j, owed, time.Second, 0)
+				due, owed = s.takeDue(j, owed, time.Second, j.Mark())
 				most = max(most, len(due))
 			}
 			if took := time.Since(began); (took-want).Abs() > time.Second || most > logs/int(want.Seconds())+2 {

@@ -22,7 +22,7 @@ func (s *Set) dirOptions(path string) storage.DirOptions {
 		RetentionInterval: c.Duration("log.retention.check.interval.ms"), Registerer: s.o.Registerer, Logger: s.o.Logger,
 		OnFailure: func(err error) { s.o.OnFailure(path, err) }, Compaction: s.compaction(), Space: s.SpaceConfig, Confirmer: &s.Confirmer,
 		LogConfig: func(topic string) storage.LogConfig { return s.StoredConfig(topic) }, Quarantine: s.quarantineConfig,
-		Disk: s.schedulerOf(path),
+		Disk: s.schedulerOf(path), CompressJournal: func() bool { return s.view.Image().AtLatestLevel() },
 	}
 }
 

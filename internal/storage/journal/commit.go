@@ -10,6 +10,9 @@ import (
 type Batch struct {
 	buf   []byte // the commit's header, not filled in yet, and the entries; from vfs.MakeBlocks
 	limit int    // bytes
+	// rawBytes is what Bytes was before [Journal.Compress]; 0 unless that has compressed the batch.
+	rawBytes int64
+	frame    []byte // only to reuse its memory
 }
 
 // NewBatch returns an empty batch.
@@ -37,7 +40,7 @@ func (b *Batch) Add(e Entry, read func(data []byte) error) error {
 // Bytes returns how many bytes the commit of the batch writes.
 func (b *Batch) Bytes() int64 { return padded(int64(len(b.buf))) }
 
-func (b *Batch) reset() { b.buf = b.buf[:commitHeaderBytes] }
+func (b *Batch) reset() { b.buf, b.rawBytes = b.buf[:commitHeaderBytes], 0 }
 
 // A Commit is a batch that has its place in the journal.
 type Commit struct {
@@ -70,6 +73,7 @@ func (j *Journal) begin(b *Batch) (*Commit, error) {
 	j.mu.Lock()
 	h := commitHeader{salt: j.salt, bytes: len(b.buf), sequence: j.mu.next, inFlight: uint8(j.mu.next - max(j.mu.durable, j.mu.oldest)), fileBytes: j.mu.size}
 	j.mu.Unlock()
+	h.compressed = b.rawBytes > 0
 	h.seal(b.buf)
 	b.buf = append(b.buf, zeros[:int(b.Bytes())-len(b.buf)]...)
 	if pos+b.Bytes() > h.fileBytes {
@@ -80,6 +84,7 @@ func (j *Journal) begin(b *Batch) (*Commit, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.mu.space.take(pos, b.Bytes(), h.sequence)
+	j.mu.raw += max(b.Bytes(), b.rawBytes)
 	c.sequence, c.previous = h.sequence, j.mu.last
 	j.mu.next, j.mu.last = h.sequence+1, c
 	return c, nil

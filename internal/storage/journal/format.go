@@ -20,8 +20,10 @@ const (
 	firstCommit  = headerCopies * blockBytes // position, in bytes
 
 	magic = "OTJL"
-	// A journal of serialVersion has no commits that overlap. It is only read.
-	serialVersion, overlapVersion = 1, 2
+	// A journal of serialVersion has no commits that overlap. It is only read. Only one of
+	// compressedVersion has commits with compressedFlag, a bit above their size.
+	serialVersion, overlapVersion, compressedVersion = 1, 2, 3
+	compressedFlag                                   = 1 << 23
 	// replayedFlag is the only flag of a header.
 	replayedFlag = 1
 
@@ -52,6 +54,8 @@ type header struct {
 	next   uint64 // commits with a lower sequence number were durable
 	// replayed is set by [MarkReplayed].
 	replayed bool
+	// compresses is set by [Journal.AllowCompression].
+	compresses bool
 }
 
 func (h header) encode() []byte {
@@ -60,7 +64,11 @@ func (h header) encode() []byte {
 	if h.replayed {
 		flags = replayedFlag
 	}
-	b = be.AppendUint16(be.AppendUint16(b, flags), overlapVersion)
+	var version uint16 = overlapVersion
+	if h.compresses {
+		version = compressedVersion
+	}
+	b = be.AppendUint16(be.AppendUint16(b, flags), version)
 	b = be.AppendUint64(be.AppendUint64(be.AppendUint64(b, h.salt), h.oldest), h.next)
 	be.PutUint32(b[4:], checksum(b[8:]))
 	return b[:blockBytes]
@@ -72,18 +80,20 @@ func decodeHeader(b []byte) (h header, ok bool, err error) {
 		return h, false, nil
 	}
 	v := be.Uint16(b[10:])
-	if v != serialVersion && v != overlapVersion {
+	if v < serialVersion || v > compressedVersion {
 		return h, false, fmt.Errorf("it has format version %d: start the release of ottla that wrote it, and stop that cleanly", v)
 	}
 	h = header{salt: be.Uint64(b[12:]), oldest: be.Uint64(b[20:]), next: be.Uint64(b[28:]), replayed: be.Uint16(b[8:])&replayedFlag != 0}
+	h.compresses = v == compressedVersion
 	return h, h.oldest <= h.next, nil
 }
 
 // A commitHeader precedes the entries of a commit.
 type commitHeader struct {
-	salt     uint64
-	bytes    int // of the commit, with this header and without padding
-	sequence uint64
+	salt       uint64
+	bytes      int // of the commit, with this header and without padding
+	compressed bool
+	sequence   uint64
 	// inFlight is how many commits before this one were not known to be durable when it began.
 	inFlight uint8
 	// fileBytes is a length of the file that was durable before the commit was written.
@@ -93,7 +103,11 @@ type commitHeader struct {
 // seal writes h and the checksum into the front of commit.
 func (h commitHeader) seal(commit []byte) {
 	be.PutUint64(commit, h.salt)
-	be.PutUint32(commit[12:], uint32(h.inFlight)<<24|uint32(h.bytes))
+	size := uint32(h.bytes)
+	if h.compressed {
+		size |= compressedFlag
+	}
+	be.PutUint32(commit[12:], uint32(h.inFlight)<<24|size)
 	be.PutUint64(commit[16:], h.sequence)
 	be.PutUint64(commit[24:], uint64(h.fileBytes))
 	be.PutUint32(commit[8:], checksum(commit[12:h.bytes]))
@@ -101,7 +115,9 @@ func (h commitHeader) seal(commit []byte) {
 
 // decodeCommitHeader checks nothing. b must have commitHeaderBytes.
 func decodeCommitHeader(b []byte) commitHeader {
-	return commitHeader{salt: be.Uint64(b), inFlight: b[12], bytes: int(be.Uint32(b[12:]) & (1<<24 - 1)), sequence: be.Uint64(b[16:]), fileBytes: int64(be.Uint64(b[24:]))}
+	size := be.Uint32(b[12:])
+	return commitHeader{salt: be.Uint64(b), inFlight: b[12], bytes: int(size & (compressedFlag - 1)), compressed: size&compressedFlag != 0,
+		sequence: be.Uint64(b[16:]), fileBytes: int64(be.Uint64(b[24:]))}
 }
 
 func intact(commit []byte) bool { return be.Uint32(commit[8:]) == checksum(commit[12:]) }

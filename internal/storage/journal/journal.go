@@ -12,7 +12,7 @@
 // Commits may overlap. One counts only when all earlier ones are durable, and its header says how
 // many of those were in flight. So [Read] can tell torn last commits from a corrupt one.
 //
-// Read journal.go, commit.go, space.go, grow.go, read.go and format.go, in this order.
+// Read journal.go, commit.go, space.go, grow.go, read.go, compress.go and format.go, in this order.
 // invariants.go states the rules as code.
 package journal
 
@@ -23,6 +23,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"ottla/internal/base/invariant"
 	"ottla/internal/base/vfs"
@@ -54,6 +55,7 @@ type Journal struct {
 	// Each slot is held over file calls: growing while the file is extended, and heading while the
 	// header is written.
 	growing, heading chan struct{}
+	compresses       atomic.Bool // both copies of the header say so
 
 	mu struct {
 		invariant.Mutex
@@ -65,6 +67,7 @@ type Journal struct {
 		last                         *Commit // that has begun; nil if none is in flight
 		space                        *space
 		size                         int64 // of the file, durably
+		raw                          int64 // bytes of all commits before compression
 		failed                       error // the first error but ErrFull
 	}
 }
@@ -116,11 +119,8 @@ func Rewrite(fsys vfs.FS, path string, c Contents) error {
 func rewrite(file vfs.File, commits []foundCommit) error {
 	for _, c := range commits {
 		b := make([]byte, c.bytes)
-		if n, err := file.ReadAt(b, c.pos); n < len(b) {
+		if err := c.read(file, b); err != nil {
 			return err
-		}
-		if !intact(b) || decodeCommitHeader(b).sequence != c.sequence { // the next Read takes it for torn
-			return fmt.Errorf("commit %d has left the page cache, and is not on the disk", c.sequence)
 		}
 		if _, err := file.WriteAt(b, c.pos); err != nil {
 			return err
@@ -220,17 +220,21 @@ func (j *Journal) note(err error) error {
 type Mark struct {
 	sequence uint64 // of the commit after it
 	consumed int64  // see space
+	raw      int64
 }
 
 // Mark returns the point after the last commit that has begun.
 func (j *Journal) Mark() Mark {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return Mark{j.mu.next, j.mu.space.consumed}
+	return Mark{j.mu.next, j.mu.space.consumed, j.mu.raw}
 }
 
 // BytesSince returns how many bytes of the journal the commits between an earlier mark and m take.
 func (m Mark) BytesSince(earlier Mark) int64 { return m.consumed - earlier.consumed }
+
+// RawBytesSince is BytesSince before compression, which is about what a replay writes.
+func (m Mark) RawBytesSince(earlier Mark) int64 { return m.raw - earlier.raw }
 
 // Capacity returns how many bytes of commits the journal can hold, once it has grown fully.
 func (j *Journal) Capacity() int64 {
@@ -248,20 +252,28 @@ func (j *Journal) Release(m Mark) error {
 	j.heading <- struct{}{} // commits go on meanwhile
 	defer func() { <-j.heading }()
 	j.mu.Lock()
-	h := header{salt: j.salt, oldest: m.sequence, next: max(j.mu.durable, m.sequence)}
+	h := header{salt: j.salt, oldest: m.sequence, next: max(j.mu.durable, m.sequence), compresses: j.compresses.Load()}
 	released, failed := m.sequence <= j.mu.oldest, j.mu.failed
 	j.mu.Unlock()
 	if failed != nil || released {
 		return failed
 	}
+	if err := j.overwriteHeader(h); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mu.oldest = h.oldest
+	return nil
+}
+
+// overwriteHeader writes both copies of the header. The lock heading is held.
+func (j *Journal) overwriteHeader(h header) error {
 	b := h.encode()
 	for i := range int64(headerCopies) {
 		if err := j.overwrite(b, i*blockBytes); err != nil {
 			return err
 		}
 	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.mu.oldest = h.oldest
 	return nil
 }

@@ -47,6 +47,9 @@ func begin(j *Journal, token uint64, n int) (*Commit, error) {
 	if err := b.Add(Entry{Log: "t-0", Token: token, Bytes: int32(n)}, from(payload(token, n), 0)); err != nil {
 		return nil, err
 	}
+	if j.AllowsCompression() {
+		j.Compress(b)
+	}
 	return j.Begin(b)
 }
 
@@ -83,10 +86,17 @@ func read(t testing.TB, fsys vfs.FS) (tokens []uint64, corruption string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	all, err := Load(file, c.Entries)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, e := range c.Entries {
 		data := make([]byte, e.Bytes)
-		if n, _ := file.ReadAt(data, e.At); n < len(data) || !bytes.Equal(data, payload(e.Token, len(data))) {
+		if all.Read(data, &e) != nil || !bytes.Equal(data, payload(e.Token, len(data))) {
 			t.Fatalf("entry %+v has other bytes than were committed", e)
+		}
+		if e.commit.compressed && !c.header.compresses {
+			t.Fatalf("an earlier release would take the commit of %+v for corrupt", e)
 		}
 		tokens = append(tokens, e.Token)
 	}
@@ -149,6 +159,7 @@ func TestEntriesComeBack(t *testing.T) {
 
 // TestPowerCuts cuts the power before every file operation of a script that reuses the file several
 // times. A random part of the unsynced blocks survives, so commits are torn, and stale blocks show.
+// Every other run begins to compress on the way.
 func TestPowerCuts(t *testing.T) {
 	for seed := range uint64(4) {
 		rng, fsys := rand.New(rand.NewPCG(seed, 0)), vfs.NewMem()
@@ -169,6 +180,9 @@ func TestPowerCuts(t *testing.T) {
 		})
 		mark, marked := j.Mark(), committed
 		for committed < 200 {
+			if seed%2 == 1 && committed == 30 && j.AllowCompression() != nil {
+				t.Fatal("compression is refused")
+			}
 			err := commit(j, committed, rng.IntN(2*blockBytes+blockBytes/2))
 			if err == nil {
 				committed++
@@ -267,10 +281,37 @@ func swapBlocks(b []byte, i, j int) []byte {
 
 func TestLaterVersionIsRefused(t *testing.T) {
 	b := header{salt: 1}.encode()
-	be.PutUint32(b[8:], overlapVersion+1)
+	be.PutUint32(b[8:], compressedVersion+1)
 	be.PutUint32(b[4:], checksum(b[8:headerBytes]))
-	if _, _, err := decodeHeader(b); err == nil || !strings.Contains(err.Error(), "format version 3") {
+	if _, _, err := decodeHeader(b); err == nil || !strings.Contains(err.Error(), "format version 4") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestCompression(t *testing.T) {
+	fsys := vfs.NewMem()
+	j := mustOpen(t, fsys, Options{MaxBytes: 16 << 20})
+	if err := j.AllowCompression(); err != nil {
+		t.Fatal(err)
+	}
+	start, random := j.Mark(), j.NewBatch()
+	mustCommit(t, j, 100_000, 1, 2)
+	if end := j.Mark(); end.BytesSince(start) != 2*blockBytes || end.RawBytesSince(start) != 2*padded(100_000) {
+		t.Errorf("two commits take %d bytes, and had %d", end.BytesSince(start), end.RawBytesSince(start))
+	}
+	fill := func(data []byte) error { _, err := rand.NewChaCha8([32]byte{}).Read(data); return err }
+	if err := random.Add(Entry{Log: "t-0", Token: 3, Bytes: 100_000}, fill); err != nil || j.Compress(random) || random.Bytes() != padded(100_000) {
+		t.Errorf("a batch of random bytes has %d after Compress, error %v", random.Bytes(), err)
+	}
+	edit(t, fsys, func(b []byte) []byte { b[firstCommit+commitHeaderBytes+20] ^= 1; return b })
+	if tokens, corruption := read(t, fsys); !slices.Equal(tokens, []uint64{2}) || corruption == "" {
+		t.Errorf("with a corrupt frame the tokens are %v, and the corruption %q", tokens, corruption)
+	}
+	if err := errors.Join(j.Close(), Empty(fsys, testPath)); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := vfs.ReadFile(fsys, testPath); err != nil || be.Uint16(b[10:]) != overlapVersion {
+		t.Errorf("an empty journal has version %d, error %v", be.Uint16(b[10:]), err)
 	}
 }
 

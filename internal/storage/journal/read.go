@@ -13,9 +13,11 @@ import (
 // A Stored is an entry in a journal's file.
 type Stored struct {
 	Entry
-	At int64 // position of the entry's bytes in the journal's file
+	// At is the position of the entry's bytes in the journal's file, or among the entries of a
+	// compressed commit. [Load] reads them.
+	At int64
 
-	sequence uint64 // of its commit
+	commit foundCommit
 }
 
 // Contents is what a journal has that was committed and not released.
@@ -37,9 +39,21 @@ type Contents struct {
 
 // A foundCommit is an intact commit in a journal's file.
 type foundCommit struct {
-	sequence uint64
-	pos      int64
-	bytes    int // without padding
+	sequence   uint64
+	pos        int64
+	bytes      int // without padding
+	compressed bool
+}
+
+// read reads the commit again into b, which has its size.
+func (c foundCommit) read(file io.ReaderAt, b []byte) error {
+	if n, err := file.ReadAt(b, c.pos); n < len(b) {
+		return err
+	}
+	if !intact(b) || decodeCommitHeader(b).sequence != c.sequence { // the next Read takes it for torn
+		return fmt.Errorf("commit %d has left the page cache, and is not on the disk", c.sequence)
+	}
+	return nil
 }
 
 // Read reads a journal's file, and checks all commits against their checksums. An error means that
@@ -67,7 +81,7 @@ func Read(file vfs.File) (c Contents, err error) {
 	}
 	missing, corruption := s.firstMissing(size)
 	if corruption == "" {
-		s.entries = slices.DeleteFunc(s.entries, func(e Stored) bool { return e.sequence > missing })
+		s.entries = slices.DeleteFunc(s.entries, func(e Stored) bool { return e.commit.sequence > missing })
 	}
 	slices.SortFunc(s.entries, func(a, b Stored) int {
 		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Pos, b.Pos))
@@ -89,6 +103,7 @@ type scan struct {
 	durable   uint64            // by these, all commits below this sequence number were durable
 	fileBytes int64             // the longest that the file has been, by these
 	names     map[string]string // so that the entries of a log share its name
+	inflated  []byte            // only to reuse its memory
 }
 
 // readHeader takes the first copy that is intact, which is the newest.
@@ -121,8 +136,8 @@ func (s *scan) readCommits(r *bufio.Reader, size int64) error {
 		if b, err = r.Peek(h.bytes); err != nil {
 			return err
 		}
-		if intact(b) && s.addEntries(b[commitHeaderBytes:], pos+commitHeaderBytes, h.sequence) {
-			s.commits, s.fileBytes = append(s.commits, foundCommit{h.sequence, pos, h.bytes}), max(s.fileBytes, h.fileBytes)
+		if c := (foundCommit{h.sequence, pos, h.bytes, h.compressed}); intact(b) && s.addEntries(b, c) {
+			s.commits, s.fileBytes = append(s.commits, c), max(s.fileBytes, h.fileBytes)
 			s.durable = max(s.durable, h.sequence-min(h.sequence, uint64(h.inFlight)))
 			skip = padded(int64(h.bytes))
 		}
@@ -130,10 +145,17 @@ func (s *scan) readCommits(r *bufio.Reader, size int64) error {
 	return nil
 }
 
-// addEntries adds the entries in b, which is at pos of the file. It adds none, and returns false,
-// if they do not fill b exactly.
-func (s *scan) addEntries(b []byte, pos int64, sequence uint64) bool {
-	entries := s.entries
+// addEntries adds the entries of an intact commit. It adds none, and returns false, if they do not
+// fill it exactly.
+func (s *scan) addEntries(commit []byte, c foundCommit) bool {
+	b, err := entriesOf(commit, &s.inflated)
+	if err != nil {
+		return false
+	}
+	entries, pos := s.entries, c.pos+commitHeaderBytes
+	if c.compressed {
+		pos = 0
+	}
 	for len(b) > 0 {
 		e, name, ok := decodeEntry(b)
 		if !ok {
@@ -143,7 +165,7 @@ func (s *scan) addEntries(b []byte, pos int64, sequence uint64) bool {
 			e.Log = string(name)
 			s.names[e.Log] = e.Log
 		}
-		entries = append(entries, Stored{e, pos + int64(entryHeaderBytes+len(name)), sequence})
+		entries = append(entries, Stored{e, pos + int64(entryHeaderBytes+len(name)), c})
 		b, pos = b[e.size():], pos+int64(e.size())
 	}
 	s.entries = entries
