@@ -11,9 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/test/bench/report"
 )
 
@@ -37,7 +34,7 @@ func (s *session) daySettings() []string {
 		return nil
 	}
 	return []string{"log.cleaner.backoff.ms=500", "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=500",
-		"ottla.remote.url=file://" + filepath.Join(s.work, s.name, "store")}
+		"ottla.remote.url=file://" + s.store()}
 }
 
 // day has the steps of one node.
@@ -154,18 +151,7 @@ func (s *session) runs(command string, flags ...string) func() error {
 
 // alters returns heavy work that a setting of a topic starts.
 func (s *session) alters(topic, key, value string) func() error {
-	return func() error {
-		client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.addresses()...))
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		resp, err := kadm.NewClient(client).AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
-		if err != nil {
-			return err
-		}
-		return resp[0].Err
-	}
+	return func() error { return s.alterUntil(topic, key, value, func() bool { return true }) }
 }
 
 // evict has the records of a topic read from the volumes again.

@@ -5,11 +5,11 @@
 // test/bench/load, and installs Apache Kafka.
 //
 // plan.go says which workloads there are, session.go how one is carried out, warm.go when a broker
-// is warm, guarantees.go and replicas.go what durability costs on one node and on three, day.go
-// what a small producer feels of heavy work, failover.go and sick.go what happens when a node
-// fails, node.go how brokers live and die, disk.go what they store on, and shelf.go in which state
-// the machine's memory is. The package report beside it owns the file with the results and the
-// document.
+// is warm, turns.go how running brokers take turns, wide.go and clients.go what each feature costs,
+// guarantees.go and replicas.go what durability costs on one node and on three, day.go what a small
+// producer feels of heavy work, failover.go and sick.go what happens when a node fails, node.go how
+// brokers live and die, disk.go what they store on, and shelf.go in which state the machine's
+// memory is. The package report beside it owns the file with the results and the document.
 //
 //	go run ./test/bench [flags]     measure
 //	go run ./test/bench -list       say which workloads there are
@@ -274,7 +274,7 @@ func measure(ctx context.Context, o options, chosen []workload) error {
 		}
 	}
 	r.log.Info("written", "document", filepath.Join(o.docs, "performance.md"), "results", resultsPath(o.docs))
-	fmt.Print(report.BesideBaseline(filed))
+	fmt.Print(report.Wide(filed), report.BesideBaseline(filed))
 	if failed := filed.Failed(); len(failed) > 0 {
 		return fmt.Errorf("%d measurements failed; the results file has the errors, and the brokers' logs are in %s", len(failed), o.dir)
 	}

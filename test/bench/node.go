@@ -74,8 +74,14 @@ func (r *runner) nothing() party {
 
 // probe is the same, but checks and syncs what it gets.
 func (r *runner) probe() party {
-	return party{name: report.Probe, command: func(_ context.Context, m testenv.Member, _ []string) (*exec.Cmd, error) {
-		return exec.Command(r.load, "null", "-addr", m.Address(), "-dir", m.Data), os.MkdirAll(m.Data, 0o755)
+	return party{name: report.Probe, command: func(_ context.Context, m testenv.Member, settings []string) (*exec.Cmd, error) {
+		cmd := exec.Command(r.load, "null", "-addr", m.Address(), "-dir", m.Data)
+		for _, s := range settings {
+			if address, ok := strings.CutPrefix(s, registrySetting); ok {
+				cmd.Args = append(cmd.Args, "-registry", address)
+			}
+		}
+		return cmd, os.MkdirAll(m.Data, 0o755)
 	}}
 }
 

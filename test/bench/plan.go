@@ -39,6 +39,7 @@ type workload struct {
 	limits      bool                    // the machine's limits are measured, too
 	sendfile    int                     // sendfile without a broker over so many connections is measured, too; 0: not
 	once        bool                    // one call of alone measures all rounds
+	inTurns     bool                    // the brokers keep running, and take turns in each step; there is no run
 	alone       func(*session)          // measures without a broker, or starts its own; the rest is then empty
 	run         func(*session)          // may be nil
 	steps       []step                  // follow run
@@ -49,6 +50,8 @@ type step struct {
 	name  string
 	needs string // an earlier step, whose records this one uses
 	run   func(*session)
+	// Of a workload in turns: whether its probe takes part, and whether Apache Kafka does not.
+	probe, ottlaOnly bool
 }
 
 // duration estimates how long all rounds of the workload take in a run with these options.
@@ -82,7 +85,7 @@ var (
 
 // plan has all workloads in the order of a run. Those on network volumes come last, since the run
 // gives up its hold on the machine's memory for them.
-var plan = slices.Concat(onMachine, sickWorkloads(), onVolumes)
+var plan = slices.Concat(onMachine, wide, sickWorkloads(), onVolumes)
 
 var onMachine = []workload{
 	{name: report.Start, about: "an empty node: the time until it stores a record, and its idle memory", minutes: 0.3},
@@ -102,7 +105,7 @@ var onMachine = []workload{
 	}},
 	{name: "codecs", about: "produce batches in each codec, 4 connections", minutes: 2.5, probe: true, run: (*session).codecs},
 	{name: report.Guarantees, about: "three loads on one node: both brokers sync, neither does, and their defaults", minutes: 3,
-		settings: slices.Concat(noDelay, promptDeletion), once: true, alone: (*session).guarantees},
+		settings: noDelay, inTurns: true, cached: true, probe: true, steps: guarantees},
 	{name: "small", about: "one record of 100 B a request", minutes: 0.9, run: func(s *session) {
 		one := []string{"-record-size", "100", "-records", "1", "-partitions", "4", "-conns", "4", "-inflight", "64"}
 		s.quiet("produce", append(one, "-topic", "warm", "-bytes", s.share(60e6))...)
@@ -171,9 +174,7 @@ var onMachine = []workload{
 		settings: []string{"group.share.max.size=1000", "group.share.partition.max.record.locks=10000", "group.share.max.partition.max.record.locks=10000"}},
 	{name: "tls", about: "over TLS: produce and fetch with 4 connections, and 5,000 handshakes", minutes: 2.5, tls: true, run: func(s *session) {
 		s.warm()
-		four := []string{"-topic", "t", "-partitions", "4", "-conns", "4"}
-		s.measure("", "produce", append(four, "-bytes", s.amount())...)
-		s.measure("/fetch", "fetch", four...)
+		s.overTLS()
 		s.quiet("conns", "-topic", "c", "-conns", strconv.Itoa(s.conns))
 		s.measure("/conns", "conns", "-topic", "c", "-conns", strconv.Itoa(s.conns))
 	}},
@@ -216,6 +217,7 @@ const publishedSet = "published"
 var sets = map[string][]string{
 	publishedSet: {report.Start, "guarantees", "keyed-replicated", "failover", "sick-follower-frozen", "sick-leader-frozen", "sick-leader-disk-stalled",
 		"day-xfs", "day-replicated", "beside"},
+	"wide":       {report.Guarantees, "crash", "rebalance-classic"},
 	"throughput": {"bulk", "bulk16", "idempotent", "codecs", "guarantees", "small"},
 	"latency":    {"steady", "rolling", "e2e-1k", "e2e-10k", "tail"},
 	"durable":    {"keyed", "keyed-flat-out", "keyed-unlimited", "keyed-replicated", "coordinators", "power"},
@@ -228,6 +230,10 @@ var sets = map[string][]string{
 }
 
 func init() {
+	for _, w := range wide {
+		sets["wide"] = append(sets["wide"], w.name)
+	}
+	sets[publishedSet] = append(sets[publishedSet], sets["wide"][1:]...) // it has the guarantees
 	for _, w := range sickWorkloads() {
 		sets["sick"] = append(sets["sick"], w.name)
 	}
@@ -297,7 +303,7 @@ func list(out io.Writer) error {
 		}
 	}
 	fmt.Fprintln(t, "\nSET\t\t")
-	for _, name := range []string{publishedSet, "throughput", "latency", "durable", "day", "fsync", "lifecycle", "curves", "cluster", "groups", "sick", "all"} {
+	for _, name := range []string{publishedSet, "wide", "throughput", "latency", "durable", "day", "fsync", "lifecycle", "curves", "cluster", "groups", "sick", "all"} {
 		sum := 0.0
 		for _, m := range sets[name] {
 			sum += of[m]
@@ -417,7 +423,7 @@ func (s *session) compaction() {
 		s.quiet("produce", "-topic", topic, "-keyed", "-conns", "1", "-inflight", "20", "-bytes", s.amount())
 		s.sync()
 	}
-	begin := []string{"-data", s.cluster[0].Data, "-set", "min.cleanable.dirty.ratio=0.01"}
+	begin := []string{"-data", s.cluster[0].Data, "-quiet", "4s", "-set", "min.cleanable.dirty.ratio=0.01"}
 	fill("alone")
 	s.measure("", "settle", append(begin, "-topic", "alone")...)
 	fill("beside")
@@ -480,9 +486,7 @@ func (s *session) stored(topic string) (sum float64) {
 		panic(err) // the pattern is ours
 	}
 	for _, f := range files {
-		if i, err := os.Stat(f); err == nil { // one that is gone takes nothing
-			sum += float64(i.Size())
-		}
+		sum += folderBytes(f)
 	}
 	return sum
 }

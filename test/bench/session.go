@@ -5,6 +5,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,7 +25,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/tools/benchmark/parse"
 
 	"ottla/test/bench/report"
@@ -55,8 +56,11 @@ type session struct {
 	cluster cluster // empty while nothing runs
 	disk    *disk   // of the cluster
 	console string  // host:port of ottla's console, if the workload has one
-	name    string
-	lines   report.Results
+	// registry is host:port of the schema registry, if the workload has one.
+	registry string
+	name     string
+	step     string // "/" and the name of the step whose turn it is; else ""
+	lines    report.Results
 	// stillCompiling says that the broker is a JVM that did not get warm. Nothing is measured then.
 	stillCompiling bool
 	unmeasured     bool // the load is a warm-up, of which only failures are filed
@@ -65,24 +69,27 @@ type session struct {
 // workload measures all rounds of one workload and returns what there is to file. Its error ends
 // the run; a measurement that failed is a line.
 func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lines report.Results, err error) {
+	parties := w.parties(brokers)
+	if w.client {
+		parties = append(parties, r.nothing())
+	}
+	if w.probe {
+		parties = append(parties, r.probe())
+	}
+	if w.floor {
+		parties = append(parties, r.selected(r.floor(report.Floor))...)
+	}
+	if w.floor && r.syncingFloor {
+		parties = append(parties, r.floor(report.SyncingFloor, "-sync-segments"))
+	}
+	if w.inTurns {
+		return r.takeTurns(ctx, w, parties)
+	}
 	for round := range r.rounds {
 		s := &session{runner: r, ctx: ctx, w: w, round: round + 1, name: report.Ottla}
 		if w.alone != nil {
 			r.log.Info("measuring", "workload", w.name, "round", s.round)
 			w.alone(s)
-		}
-		parties := w.parties(brokers)
-		if w.client {
-			parties = append(parties, r.nothing())
-		}
-		if w.probe {
-			parties = append(parties, r.probe())
-		}
-		if w.floor {
-			parties = append(parties, r.selected(r.floor(report.Floor))...)
-		}
-		if w.floor && r.syncingFloor {
-			parties = append(parties, r.floor(report.SyncingFloor, "-sync-segments"))
 		}
 		for _, p := range parties {
 			r.log.Info("measuring", "workload", w.name, "round", s.round, "broker", p.name)
@@ -195,18 +202,30 @@ const certificates = "certificates"
 
 // settings returns those that the workload asks of the broker.
 func (s *session) settings() []string {
+	settings := s.w.settings
+	if s.w.inTurns {
+		settings = slices.Concat(settings, promptDeletion)
+	}
 	if s.w.ownSettings != nil {
-		return slices.Concat(s.w.settings, s.w.ownSettings(s))
+		return slices.Concat(settings, s.w.ownSettings(s))
 	}
 	if !s.w.tls {
-		return s.w.settings
+		return settings
 	}
 	return append([]string{
 		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(s.work, certificates, "node.pem"),
 		"ssl.truststore.type=PEM", "ssl.truststore.location=" + s.authority(),
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256", // Go's choice; Java's would be the slower AES-256
-	}, s.w.settings...)
+	}, settings...)
+}
+
+// tlsConfig returns that of a client.
+func (s *session) tlsConfig() (*tls.Config, error) {
+	authority, err := os.ReadFile(s.authority())
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(authority)
+	return config, err
 }
 
 func (s *session) authority() string { return filepath.Join(s.work, certificates, "authority.pem") }
@@ -262,7 +281,7 @@ func (s *session) measure(suffix, command string, flags ...string) bool {
 	addWrites := s.countWrites()
 	results, err := s.results(command, flags...)
 	for _, values := range results {
-		err = errors.Join(err, addWrites(values))
+		err = errors.Join(err, addWrites(values), s.addMachineCores(values))
 		if cpu, ok := values["broker_cpu_s"].(float64); ok && cpu > 0 && len(s.cluster) > 0 && s.cluster[0].tracesGC {
 			gc, gcErr := s.cluster.gcSeconds(from)
 			err = errors.Join(err, gcErr)
@@ -343,7 +362,7 @@ func failure(command string, err error) map[string]any {
 func (s *session) fail(suffix, command string, err error) { s.add(suffix, failure(command, err)) }
 
 // add files values under the workload's name and a suffix.
-func (s *session) add(suffix string, values map[string]any) { s.file(s.w.name+suffix, values) }
+func (s *session) add(suffix string, values map[string]any) { s.file(s.w.name+s.step+suffix, values) }
 
 func (s *session) file(workload string, values map[string]any) {
 	if s.ctx.Err() != nil {
@@ -424,24 +443,16 @@ func (s *session) createTopic(name string, partitions int, settings map[string]s
 	if s.client() {
 		return
 	}
-	if err := s.tryCreateTopic(name, partitions, settings); err != nil {
+	err := s.admin(func(ctx context.Context, admin *kadm.Client) error {
+		return createTopic(ctx, admin, name, partitions, settings)
+	})
+	if err != nil {
 		s.fail("", "create", fmt.Errorf("create topic %s with %d partitions: %w", name, partitions, err))
 	}
 }
 
-func (s *session) tryCreateTopic(name string, partitions int, settings map[string]string) error {
-	const most, patience = 5000, 5 * time.Minute
-	ctx, cancel := context.WithTimeout(s.ctx, patience)
-	defer cancel()
-	ctx, over := s.cluster.while(ctx)
-	defer over()
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.cluster.addresses()...))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	admin := kadm.NewClient(client)
-	admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+func createTopic(ctx context.Context, admin *kadm.Client, name string, partitions int, settings map[string]string) error {
+	const most = 5000
 	configs := map[string]*string{}
 	for k, v := range settings {
 		configs[k] = &v

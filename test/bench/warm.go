@@ -16,8 +16,9 @@ const mostSlices = 15
 
 // warmUp repeats a slice of load until the broker's compiler threads were idle during one. A
 // broker that has none gets one slice. If a JVM does not get there, nothing more is measured of it.
+// Within a turn the broker is warm already.
 func (s *session) warmUp(slice func()) {
-	if s.client() {
+	if s.client() || s.step != "" {
 		return
 	}
 	defer s.sync()

@@ -16,6 +16,7 @@
 //	load transactions  producers that commit each batch
 //	load queue      a share group on one partition
 //	load settle     how long a broker compacts a partition
+//	load registry   the requests of serializers to a schema registry
 //	load commit     many groups whose members commit
 //	load rebalance  one large group that starts at once, and is then restarted member by member
 //
@@ -66,7 +67,7 @@ import (
 
 var commands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	"produce": produces, "fetch": fetches, "e2e": endToEnd, "create": createsTopics, "conns": opens, "ready": readies, "transactions": transacts, "commit": commits, "rebalance": rebalances,
-	"keyed": keyed, "queue": queues, "settle": settles, "null": nulls, "floor": floors, "limits": limits, "sendfile": sendfiles, "send": sends,
+	"keyed": keyed, "registry": registries, "queue": queues, "settle": settles, "null": nulls, "floor": floors, "limits": limits, "sendfile": sendfiles, "send": sends,
 }
 
 func main() {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,8 +21,16 @@ import (
 func nulls(ctx context.Context, args []string, _ io.Writer) error {
 	f := newFlags("null", 1)
 	dir := f.String("dir", "", "check the batches, and sync them to files in this `folder` before they are acknowledged")
+	registry := f.String("registry", "", "also give a schema registry's responses at this `address`, always the same")
 	if err := f.parse(args); err != nil {
 		return err
+	}
+	if *registry != "" {
+		l, err := net.Listen("tcp", *registry)
+		if err != nil {
+			return err
+		}
+		go func() { _ = http.Serve(l, fixedRegistry()) }() // until the process ends
 	}
 	l, err := net.Listen("tcp", f.addr)
 	if err != nil {

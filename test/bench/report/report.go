@@ -12,6 +12,7 @@ func Render(rs Results) []byte {
 	d.besideFloor()
 	d.guarantees()
 	d.start()
+	d.wide()
 	d.volume()
 	d.failover()
 	d.sick()

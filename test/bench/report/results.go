@@ -25,6 +25,7 @@ const (
 	Syncing  = "apache-syncing" // Apache Kafka with flush.messages=1: acknowledged records are on disk
 	Machine  = "machine"        // the machine alone: its limits, and sendfile without a broker
 	Client   = "null"           // the client alone, against a broker that stores nothing
+	Tool     = "tool"           // the usual tool, where Apache Kafka's broker does not have a feature
 	Probe    = "probe"          // a server that does only what no durable broker can avoid
 
 	Floor        = "floor"         // three nodes that do only what no three durable replicas can avoid
@@ -145,6 +146,10 @@ func (rs Results) Stat(broker, workload, metric string) Stat {
 			v = append(v, x)
 		}
 	}
+	return statOf(v)
+}
+
+func statOf(v []float64) Stat {
 	if len(v) == 0 {
 		return Stat{}
 	}

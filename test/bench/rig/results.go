@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 )
 
@@ -54,6 +56,20 @@ func (r *Results) Print(baseline, figure string) {
 		}
 		fmt.Printf("| %s | %s | %s | %s |\n", row.name, format(row.baseline), format(row.figure), ratio)
 	}
+}
+
+// ParseResults returns the baseline and the figure of each row that [Results.Print] has printed.
+// One that is missing is 0.
+func ParseResults(printed string) map[string][2]float64 {
+	rows := map[string][2]float64{}
+	for line := range strings.Lines(printed) {
+		if cells := strings.Split(strings.TrimPrefix(line, "| "), " | "); len(cells) == 4 {
+			baseline, _ := strconv.ParseFloat(cells[1], 64)
+			figure, _ := strconv.ParseFloat(cells[2], 64)
+			rows[cells[0]] = [2]float64{baseline, figure}
+		}
+	}
+	return rows
 }
 
 func format(figure *float64) string {
