@@ -83,6 +83,32 @@ var decompressing = make(chan struct{}, 4*runtime.GOMAXPROCS(0))
 // until there is, so that small batches need not wait for large ones.
 var decompressingLarge = make(chan struct{}, runtime.GOMAXPROCS(0))
 
+// A permit stands for the tokens with which a producer's records are decompressed.
+type permit struct{ large bool } // it includes one of decompressingLarge
+
+func (*permit) acquire() { decompressing <- struct{}{} }
+
+// awaitLarge is called after errLargeBatch. The records are then read again from their start.
+func (p *permit) awaitLarge() {
+	<-decompressing
+	decompressingLarge <- struct{}{}
+	decompressing <- struct{}{}
+	p.large = true
+}
+
+// close closes a reader, and takes over the token that it may have taken.
+func (p *permit) close(r *reader) {
+	p.large = r.large
+	r.close()
+}
+
+func (p *permit) release() {
+	<-decompressing
+	if p.large {
+		<-decompressingLarge
+	}
+}
+
 // smallBatch is how many bytes a batch may decompress to without a token of decompressingLarge.
 const smallBatch = 1 << 20
 

@@ -1,7 +1,8 @@
 // Package record reads, checks, stamps and builds Kafka's record batches (format v2, magic 2). It
 // knows the bytes of one batch and nothing of partitions. Brokers check what producers send with
-// [Produce.Validate]. Logs stamp batches in place and read their [Header]. Coordinators read
-// batches with [Iterate] and write them with a [Builder].
+// [Produce.Validate], after [Produce.Convert] if it has an older format. Logs stamp batches in
+// place and read their [Header]. Coordinators read batches with [Iterate] and write them with a
+// [Builder].
 //
 // No input makes the package panic, and no record costs an allocation of its own. A compressed
 // batch is read through a window of 64 KiB and never held decompressed as a whole. Only a snappy

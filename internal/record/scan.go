@@ -68,7 +68,7 @@ func openBatch(b []byte) (Header, *reader, error) {
 	if !h.Attributes.Codec().known() {
 		return h, nil, &UnsupportedCodecError{Codec: h.Attributes.Codec()}
 	}
-	r, err := openReader(b[:h.Size()], h.Attributes.Codec(), math.MaxInt64)
+	r, err := openReader(b[HeaderSize:h.Size()], h.Attributes.Codec(), math.MaxInt64)
 	return h, r, err
 }
 

@@ -63,22 +63,15 @@ func (p *Produce) Validate(records []byte) (Validated, error) {
 		return Validated{}, err
 	}
 	w := walk{p: p, h: &h}
+	var held permit
 	if h.Attributes.Codec() != None {
-		decompressing <- struct{}{}
-		defer func() {
-			<-decompressing
-			if w.large {
-				<-decompressingLarge
-			}
-		}()
+		held.acquire()
+		defer held.release()
 	}
-	err = w.run(batch)
-	if err == errLargeBatch {
-		<-decompressing
-		decompressingLarge <- struct{}{}
-		decompressing <- struct{}{}
-		w = walk{p: p, h: &h, large: true}
-		err = w.run(batch)
+	if err = w.run(batch, &held); err == errLargeBatch {
+		held.awaitLarge()
+		w = walk{p: p, h: &h}
+		err = w.run(batch, &held)
 	}
 	if err != nil {
 		return Validated{}, err
@@ -127,18 +120,16 @@ func oneBatch(records []byte) ([]byte, error) {
 // batchSize returns the size of the batch at the start of b as its header has it. The
 // batch must be of magic 2.
 func batchSize(b []byte) (int64, error) {
-	// minLegacyLength is the smallest length of any format, that of a message of magic 0.
-	const minLegacyLength = 14
 	if len(b) <= posMagic {
 		return 0, corrupt("%d bytes are less than a record batch", len(b))
 	}
 	length := int32(binary.BigEndian.Uint32(b[posLength:]))
-	if length < minLegacyLength {
-		return 0, corrupt("batch length %d is less than %d", length, minLegacyLength)
+	if length < minMessageLength {
+		return 0, corrupt("batch length %d is less than %d", length, minMessageLength)
 	}
 	magic := int8(b[posMagic])
 	if magic == 0 || magic == 1 {
-		return 0, invalid("magic %d is the format of clients before Kafka 0.11; batches of magic 2 are needed", magic)
+		return 0, invalid("magic %d is the format of Produce versions 0 to 2; later ones need a batch of magic 2", magic)
 	}
 	if magic != Magic {
 		return 0, corrupt("batch magic is %d, not %d", magic, Magic)
@@ -155,8 +146,8 @@ func (p *Produce) checkBatch(batch []byte, h *Header) error {
 	if h.BaseOffset != 0 {
 		return invalid("base offset is %d; producers send 0", h.BaseOffset)
 	}
-	if len(batch) > int(p.MaxMessageBytes) {
-		return &TooLargeError{Size: int64(len(batch)), Max: int64(p.MaxMessageBytes)}
+	if err := p.checkSize(len(batch)); err != nil {
+		return err
 	}
 	if err := checkCRC(batch, h.CRC); err != nil {
 		return err
@@ -179,11 +170,28 @@ func (p *Produce) checkBatch(batch []byte, h *Header) error {
 	return nil
 }
 
+// checkSize returns a *TooLargeError if a batch of that many bytes is too large.
+func (p *Produce) checkSize(size int) error {
+	if size > int(p.MaxMessageBytes) {
+		return &TooLargeError{Size: int64(size), Max: int64(p.MaxMessageBytes)}
+	}
+	return nil
+}
+
+// open returns a reader of what a producer has sent. large says that the caller has a token of
+// decompressingLarge.
+func (p *Produce) open(records []byte, codec Codec, large bool) (*reader, error) {
+	r, err := openReader(records, codec, p.MaxDecompressedBytes)
+	if err == nil {
+		r.producing, r.large, r.done = true, large, p.Done
+	}
+	return r, err
+}
+
 // A walk checks the records of one batch.
 type walk struct {
 	p            *Produce
 	h            *Header
-	large        bool // it has a token of decompressingLarge
 	maxTimestamp int64
 	faults       *faults // nil if there are none, so that a good batch allocates nothing
 }
@@ -195,23 +203,19 @@ type faults struct {
 	count        int  // how many there are, listed or not
 }
 
-func (w *walk) run(batch []byte) error {
-	if w.h.Attributes.Codec() == Zstd && !w.large { // one with a large window may have to wait for its decoder
+func (w *walk) run(batch []byte, held *permit) error {
+	if w.h.Attributes.Codec() == Zstd && !held.large { // one with a large window may have to wait for its decoder
 		if window, err := zstdWindow(batch[HeaderSize:]); err == nil && window > smallZstdWindow {
-			if w.large = tryLarge(); !w.large {
+			if held.large = tryLarge(); !held.large {
 				return errLargeBatch
 			}
 		}
 	}
-	r, err := openReader(batch, w.h.Attributes.Codec(), w.p.MaxDecompressedBytes)
+	r, err := w.p.open(batch[HeaderSize:], w.h.Attributes.Codec(), held.large)
 	if err != nil {
 		return err
 	}
-	r.producing, r.large, r.done = true, w.large, w.p.Done
-	defer func() {
-		w.large = r.large
-		r.close()
-	}()
+	defer held.close(r)
 	w.maxTimestamp = NoTimestamp
 	for i := range w.h.Count {
 		if err := w.record(r, i); err != nil {
@@ -402,12 +406,11 @@ func (w *walk) verdict() error {
 
 // recompress returns batch, whose records are valid, compressed with the topic's codec.
 func (p *Produce) recompress(batch []byte, h Header) ([]byte, error) {
-	r, err := openReader(batch, h.Attributes.Codec(), p.MaxDecompressedBytes)
+	r, err := p.open(batch[HeaderSize:], h.Attributes.Codec(), true) // if it is large, Validate has the token
 	if err != nil {
 		return nil, err
 	}
 	defer r.close()
-	r.producing, r.large, r.done = true, true, p.Done // if it is large, Validate has the token
 	out := make([]byte, HeaderSize, len(batch))
 	if p.Compression.Codec == None {
 		l := limited{b: out, max: int64(p.MaxMessageBytes)}
@@ -419,8 +422,8 @@ func (p *Produce) recompress(batch []byte, h Header) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(out) > int(p.MaxMessageBytes) {
-		return nil, &TooLargeError{Size: int64(len(out)), Max: int64(p.MaxMessageBytes)}
+	if err := p.checkSize(len(out)); err != nil {
+		return nil, err
 	}
 	h.Attributes = h.Attributes&^codecMask | Attributes(p.Compression.Codec)
 	h.finish(out)

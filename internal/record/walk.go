@@ -37,13 +37,12 @@ type reader struct {
 // readers pools idle readers with their windows.
 var readers = sync.Pool{New: func() any { return &reader{own: make([]byte, windowSize)} }}
 
-// openReader returns a reader of the records of batch. The caller ends it with close. The records
-// may decompress to at most limit bytes.
-func openReader(batch []byte, codec Codec, limit int64) (*reader, error) {
+// openReader returns a reader of the records in body, which has no header. The caller ends it with
+// close. The records may decompress to at most limit bytes.
+func openReader(body []byte, codec Codec, limit int64) (*reader, error) {
 	r := readers.Get().(*reader)
 	own := r.own
 	*r = reader{own: own, codec: codec, limit: limit, left: limit}
-	body := batch[HeaderSize:]
 	if codec == None {
 		r.buf = body
 		return r, nil
