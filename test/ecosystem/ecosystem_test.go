@@ -35,7 +35,6 @@ func TestTools(t *testing.T) {
 		{"quarkus", testQuarkus},
 		{"rsyslog", rsyslog.test},
 		{"syslog-ng", syslogNG.test},
-		{"old-librdkafka", testOldLibrdkafka},
 		{"clickhouse", testClickHouse},
 	} {
 		t.Run(tool.name, func(t *testing.T) { tool.test(t, c) })

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -50,31 +49,20 @@ type shipment struct {
 	Dir              string // has app.log
 }
 
-// test runs the shipper with PLAIN on Debian's librdkafka, and with SCRAM on a recent one.
+// test runs the shipper with PLAIN and with SCRAM, on Debian's librdkafka.
 func (s shipper) test(t *testing.T, c *cluster) {
 	acl := "--operation write --resource-pattern-type prefixed --topic " + s.name + "."
 	as := c.user(t, s.name, acl)
 	t.Run("PLAIN", func(t *testing.T) {
-		s.ship(t, "", shipment{c.allow(t, plainUser, acl), "PLAIN", s.name + ".plain", t.TempDir()})
+		s.ship(t, shipment{c.allow(t, plainUser, acl), "PLAIN", s.name + ".plain", t.TempDir()})
 	})
 	t.Run("SCRAM", func(t *testing.T) {
-		s.ship(t, "2.14.1", shipment{as, "SCRAM-SHA-512", s.name + ".scram", t.TempDir()})
+		s.ship(t, shipment{as, "SCRAM-SHA-512", s.name + ".scram", t.TempDir()})
 	})
 }
 
-// testOldLibrdkafka: a release before 2.6.1 cannot use SCRAM, as on Apache Kafka 4. The remedy is
-// in the shipper's log, and in a node's, because rsyslog does not log what a broker responds.
-func testOldLibrdkafka(t *testing.T, c *cluster) {
-	p := syslogNG.start(t, "2.3.0", shipment{c.user(t, "old"), "SCRAM-SHA-512", "old", t.TempDir()}, []string{"a line"})
-	logsRemedy := func(p *process) bool { return strings.Contains(p.log.String(), "librdkafka 2.6.1") }
-	p.await(t, func() error {
-		return errors.Join(equal("the shipper logs the remedy", logsRemedy(p), true),
-			equal("a node logs the remedy", slices.ContainsFunc(c.nodes, logsRemedy), true))
-	})
-}
-
-// start starts the shipper on a file with lines. librdkafka is a version, or empty for Debian's.
-func (s shipper) start(t *testing.T, librdkafka string, to shipment, lines []string) *process {
+// start starts the shipper on a file with lines.
+func (s shipper) start(t *testing.T, to shipment, lines []string) *process {
 	t.Helper()
 	root, err := testenv.Unpacked(t.Context(), s.packages...)
 	must(t, err)
@@ -84,11 +72,6 @@ func (s shipper) start(t *testing.T, librdkafka string, to shipment, lines []str
 	must(t, err)
 	cmd := s.command(t, root, render(t, to.Dir, s.name+".conf", to))
 	cmd.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(append(libraries, older...), ":")}
-	if librdkafka != "" {
-		bin, err := testenv.Conda(t.Context(), "librdkafka="+librdkafka)
-		must(t, err)
-		cmd.Env = append(cmd.Env, "LD_PRELOAD="+filepath.Join(bin, "..", "lib", "librdkafka.so.1"))
-	}
 	to.write(t, lines)
 	return start(t, cmd)
 }
@@ -103,10 +86,10 @@ func (to shipment) write(t *testing.T, lines []string) {
 }
 
 // ship checks that each line arrives once and in order, although the leader is killed on the way.
-func (s shipper) ship(t *testing.T, librdkafka string, to shipment) {
+func (s shipper) ship(t *testing.T, to shipment) {
 	to.ottla(t, "topic create -p 1 "+to.Topic)
 	lines := numbered("line %04d of the log, with ü and 日本語", 0, 3000)
-	p := s.start(t, librdkafka, to, lines[:1000])
+	p := s.start(t, to, lines[:1000])
 	awaitLines := func(n int) {
 		t.Helper()
 		p.await(t, func() error {

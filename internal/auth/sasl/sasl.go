@@ -40,6 +40,8 @@ type Identity struct {
 	Expires time.Time // when the credentials do; zero if they do not
 	TokenID string    // of the delegation token; empty for other credentials
 	Groups  []string  // at the identity provider; nil if none were looked for
+	// LegacyScram says that Apache Kafka 4 would have refused the client's SCRAM nonce.
+	LegacyScram bool
 }
 
 // A DeniedError says why a login has failed.

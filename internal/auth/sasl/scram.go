@@ -57,14 +57,29 @@ func hash(mechanism string) scram.HashGeneratorFcn {
 	return sha256.New
 }
 
+// digest is the function H of RFC 5802.
+func digest(mechanism string, b []byte) []byte {
+	h := hash(mechanism)()
+	h.Write(b)
+	return h.Sum(nil)
+}
+
+// sign is the function HMAC of RFC 5802.
+func sign(mechanism string, key []byte, text string) []byte {
+	mac := hmac.New(hash(mechanism), key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
+
 // A scramExchange is one login.
 type scramExchange struct {
 	*Scram
-	talk  *scram.ServerConversation // nil before the first message
-	nonce string                    // of the server's first message
-	who   Identity
-	key   []byte // the StoredKey that the first message has found
-	fake  bool   // there is no such user or token: the login cannot succeed
+	talk       *scram.ServerConversation // nil before the first message
+	who        Identity
+	credential ScramCredential // that the first message has found
+	fake       bool            // there is no such user or token: the login cannot succeed
+	// The first messages are kept for verifyLegacy, until the client's final one has come.
+	clientFirst, serverFirst string
 }
 
 // Step implements [Exchange].
@@ -78,17 +93,21 @@ func (e *scramExchange) Step(_ context.Context, message []byte) ([]byte, *Identi
 		e.talk = server.NewConversation()
 	}
 	answer, err := e.talk.Step(string(message))
+	valid := e.talk.Valid()
+	if e.prefixesNonce(string(message)) {
+		answer, valid = e.verifyLegacy(string(message))
+		e.who.LegacyScram, err = true, nil
+	}
+	e.clientFirst, e.serverFirst = "", ""
 	switch {
-	case err != nil && e.prefixesNonce(string(message)):
-		return nil, nil, &DeniedError{Told: "Authentication failed: " + wrongNonce, Why: wrongNonce}
 	case err != nil:
 		return nil, nil, &DeniedError{Why: err.Error()}
 	case e.talk.AuthzID() != "" && e.talk.AuthzID() != e.talk.Username():
 		return nil, nil, &DeniedError{Told: differentID, Why: "the client wants to act for another user"}
 	case !e.talk.Done():
-		e.nonce = nonceOf(answer)
+		e.clientFirst, e.serverFirst = string(message), answer
 		return []byte(answer), nil, nil
-	case !e.talk.Valid() || e.fake || e.passwordReplaced():
+	case !valid || e.fake || e.passwordReplaced():
 		return nil, nil, &DeniedError{Why: "the user or the password is wrong"}
 	}
 	return []byte(answer), &e.who, nil
@@ -101,27 +120,7 @@ func (e *scramExchange) passwordReplaced() bool {
 		return false
 	}
 	now, _ := e.User(e.who.User)
-	return !hmac.Equal(now.StoredKey, e.key)
-}
-
-const wrongNonce = "the client's SCRAM nonce violates RFC 5802; update the client to librdkafka 2.6.1 or later, or use PLAIN"
-
-// prefixesNonce reports whether a client's final message has something before the server's nonce.
-// librdkafka before 2.6.1 repeats its own nonce there, which Apache Kafka refuses since 4.0. That
-// reveals nothing about the user or the password.
-func (e *scramExchange) prefixesNonce(final string) bool {
-	prefix, ok := strings.CutSuffix(nonceOf(final), e.nonce)
-	return ok && prefix != "" && e.nonce != ""
-}
-
-// nonceOf returns the attribute r of a message, or "".
-func nonceOf(message string) string {
-	for field := range strings.SplitSeq(message, ",") {
-		if nonce, ok := strings.CutPrefix(field, "r="); ok {
-			return nonce
-		}
-	}
-	return ""
+	return !hmac.Equal(now.StoredKey, e.credential.StoredKey)
 }
 
 // asksForToken reports whether a client's first message says that its user is the id of a
@@ -148,12 +147,13 @@ func (e *scramExchange) lookup(name string, byToken bool) (scram.StoredCredentia
 		c, e.who = t.ScramCredential, Identity{User: t.Owner, Expires: t.Expires, TokenID: name, Groups: t.Groups}
 	} else {
 		c, found = e.User(name)
-		e.who, e.key = Identity{User: name}, c.StoredKey
+		e.who = Identity{User: name}
 	}
 	if !found {
 		e.fake = true
 		c = e.madeUp(name, byToken)
 	}
+	e.credential = c
 	return scram.StoredCredentials{
 		KeyFactors: scram.KeyFactors{Salt: string(c.Salt), Iters: c.Iterations},
 		StoredKey:  c.StoredKey, ServerKey: c.ServerKey,
@@ -163,9 +163,7 @@ func (e *scramExchange) lookup(name string, byToken bool) (scram.StoredCredentia
 // madeUp returns a credential that no password fits, with a salt like those of [NewSalt]. A token
 // has another than a user of its name, or only users who exist would have two different ones.
 func (e *scramExchange) madeUp(name string, byToken bool) ScramCredential {
-	mac := hmac.New(hash(e.Mechanism), e.Secret)
-	mac.Write([]byte(strconv.FormatBool(byToken) + name))
-	sum := mac.Sum(nil)
+	sum := sign(e.Mechanism, e.Secret, strconv.FormatBool(byToken)+name)
 	c := ScramCredential{Salt: saltOf(new(big.Int).SetBytes(sum[:saltBits/8+1])), StoredKey: sum, ServerKey: sum, Iterations: MinIterations}
 	if !byToken {
 		c.Iterations = max(c.Iterations, e.Iterations)
@@ -208,14 +206,8 @@ func SaltPassword(mechanism, password string, salt []byte, iterations int) ([]by
 
 // NewScramCredential returns what a broker keeps of a password that a client has salted and hashed.
 func NewScramCredential(mechanism string, salted, salt []byte, iterations int) ScramCredential {
-	mac := func(key []byte, text string) []byte {
-		m := hmac.New(hash(mechanism), key)
-		m.Write([]byte(text))
-		return m.Sum(nil)
-	}
-	stored := hash(mechanism)()
-	stored.Write(mac(salted, "Client Key"))
-	return ScramCredential{Salt: salt, StoredKey: stored.Sum(nil), ServerKey: mac(salted, "Server Key"), Iterations: iterations}
+	stored := digest(mechanism, sign(mechanism, salted, "Client Key"))
+	return ScramCredential{Salt: salt, StoredKey: stored, ServerKey: sign(mechanism, salted, "Server Key"), Iterations: iterations}
 }
 
 // Fits reports whether a password is the one that the credential is of.
