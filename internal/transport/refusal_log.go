@@ -21,7 +21,7 @@ import (
 
 // closeRemedies has what to do about a closed connection, by reason, if the cause does not say it.
 var closeRemedies = map[string]string{
-	reasonUnserved:        "upgrade the client or set its protocol version to Kafka 2.1 or later, and connect it to a broker's listener",
+	reasonUnserved:        "upgrade the client or set its protocol version to Kafka 0.11 or later, and connect it to a broker's listener",
 	reasonSlowFrame:       "look for pauses of the client or its network; if memory is short, raise queued.max.request.bytes, and otherwise ottla.frame.timeout.ms",
 	reasonStalledReader:   "let the client fetch less at a time, or read faster",
 	reasonSlowHandshake:   "look for pauses of the client or its network, or raise ottla.frame.timeout.ms",

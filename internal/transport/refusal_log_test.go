@@ -29,11 +29,11 @@ func wantLines(t *testing.T, f *fixture, texts ...string) {
 func TestOldVersionsAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, answerAll, nil)
-		for _, req := range []kmsg.Request{&kmsg.OffsetCommitRequest{Version: 1}, &kmsg.FetchRequest{Version: 3}, &kmsg.FetchRequest{Version: 3}} {
+		for _, req := range []kmsg.Request{&kmsg.MetadataRequest{Version: -1}, &kmsg.FetchRequest{Version: 3}, &kmsg.FetchRequest{Version: 3}} {
 			send(t, f.dial(), request(req, 1))
 			synctest.Wait()
 		}
-		wantLines(t, f, `clientId=tester reason=unserved_api error="OffsetCommit version 1 is not supported`,
+		wantLines(t, f, `clientId=tester reason=unserved_api error="Metadata version -1 is not supported`,
 			`clientId=tester reason=unserved_api error="Fetch version 3 is not supported, only 4 to 18" remedy="upgrade the client`)
 	})
 }

@@ -244,7 +244,7 @@ func TestBadInput(t *testing.T) {
 		{name: "api key -1", send: frameOf(header(-1, 0)), reason: "unserved_api"},
 		{name: "Metadata v99", send: frameOf(header(3, 99)), reason: "unserved_api"},
 		{name: "Metadata v-1", send: frameOf(header(3, -1)), reason: "unserved_api"},
-		{name: "Produce v2", send: frameOf(header(0, 2)), reason: "unserved_api"},
+		{name: "Fetch v3", send: frameOf(header(1, 3)), reason: "unserved_api"},
 		{name: "LeaderAndIsr, of ZooKeeper's time", send: frameOf(header(4, 0)), reason: "unserved_api"},
 		{name: "BrokerHeartbeat on a broker listener", send: frameOf(append(header(63, 1), 0)), reason: "unserved_api"},
 		{name: "AlterPartition on a broker listener", send: frameOf(append(header(56, 3), 0)), reason: "unserved_api"},

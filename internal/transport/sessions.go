@@ -22,6 +22,12 @@ type session struct {
 	who       *sasl.Identity
 }
 
+// UsesLegacyScram returns [sasl.Identity].LegacyScram of the connection's last login.
+func (c *Conn) UsesLegacyScram() bool {
+	s := c.session.Load()
+	return s != nil && s.who.LegacyScram
+}
+
 // revokedGrace is how long a connection outlasts credentials that it may have deleted itself.
 const revokedGrace = 3 * time.Second
 
