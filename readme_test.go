@@ -160,6 +160,9 @@ func apiTable() string {
 		if a.Min == a.Max {
 			versions = fmt.Sprint(a.Min)
 		}
+		if a.Kafka4Min > 0 {
+			versions += fmt.Sprintf(", legacy below %d", a.Kafka4Min)
+		}
 		switch {
 		case a.Built&protocol.OnBroker != 0:
 			clients += fmt.Sprintf("| %d | %s | %s | clients |\n", key, a.Name, versions)

@@ -33,9 +33,13 @@ const (
 type API struct {
 	Key  int16
 	Name string // as Kafka's ApiKeys prints it
-	// Min and Max are the lowest and the highest version that Apache Kafka 4.4.0 serves, on
-	// either kind of listener.
+	// Min and Max are the lowest and the highest version that ottla serves, on either kind of
+	// listener. Max is that of Apache Kafka 4.4.0.
 	Min, Max int16
+	// Kafka4Min is the lowest version of Apache Kafka 4, if that is above Min. The versions below
+	// it are legacy versions: Kafka 3.9 has them, and KIP-896 has dropped them. Fetch has none,
+	// since its responses would have to be converted instead of sent from the page cache.
+	Kafka4Min int16
 	// Listeners says where Apache serves the API, and Built where ottla does. Only what is in Built
 	// is advertised, and accepted on a listener. Built is a subset of Listeners. The controller
 	// also answers AlterClientQuotas and UnregisterController, which only a broker of Apache's can
@@ -55,11 +59,6 @@ type API struct {
 	// Private says that the API is ottla's own. Only ottla's nodes and its command line know of it.
 	Private bool
 }
-
-// produceAdvertisedMin is the oldest version of Produce in ApiVersions answers, although nothing
-// below Min is served. librdkafka up to 2.x takes a broker with a higher one for an ancient
-// broker (KAFKA-18659).
-const produceAdvertisedMin = 0
 
 // Short names that keep the table below readable as one.
 const (
@@ -81,15 +80,15 @@ const (
 	noResource    = kmsg.ACLResourceTypeUnknown
 )
 
-// apis is the table of APIs, ordered by key. Versions, Listeners and Forwarded are those of Apache
-// Kafka 4.4.0's ApiKeys.
+// apis is the table of APIs, ordered by key. Listeners and Forwarded are those of Apache Kafka
+// 4.4.0's ApiKeys.
 var apis = []API{
-	{Key: 0, Name: "Produce", Min: 3, Max: 13, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: write, Resource: topic},
+	{Key: 0, Name: "Produce", Min: 0, Kafka4Min: 3, Max: 13, Listeners: OnBroker, Built: OnBroker, Pipelined: true, Operation: write, Resource: topic},
 	{Key: 1, Name: "Fetch", Min: 4, Max: 18, Listeners: onBoth, Built: onBoth, Operation: read, Resource: topic},
-	{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic},
+	{Key: 2, Name: "ListOffsets", Min: 0, Kafka4Min: 1, Max: 11, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic},
 	{Key: 3, Name: "Metadata", Min: 0, Max: 13, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic},
-	{Key: 8, Name: "OffsetCommit", Min: 2, Max: 10, Listeners: OnBroker, Built: OnBroker, Operation: read, Resource: group},
-	{Key: 9, Name: "OffsetFetch", Min: 1, Max: 10, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},
+	{Key: 8, Name: "OffsetCommit", Min: 0, Kafka4Min: 2, Max: 10, Listeners: OnBroker, Built: OnBroker, Operation: read, Resource: group},
+	{Key: 9, Name: "OffsetFetch", Min: 0, Kafka4Min: 1, Max: 10, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},
 	{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},
 	{Key: 11, Name: "JoinGroup", Min: 0, Max: 9, Listeners: OnBroker, Built: OnBroker, Operation: read, Resource: group},
 	{Key: 12, Name: "Heartbeat", Min: 0, Max: 4, Listeners: OnBroker, Built: OnBroker, Operation: read, Resource: group},
@@ -99,29 +98,29 @@ var apis = []API{
 	{Key: 16, Name: "ListGroups", Min: 0, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: group},
 	{Key: 17, Name: "SaslHandshake", Min: 0, Max: 1, Listeners: onBoth, Built: onBoth},
 	{Key: 18, Name: "ApiVersions", Min: 0, Max: 5, Listeners: onBoth, Built: onBoth},
-	{Key: 19, Name: "CreateTopics", Min: 2, Max: 7, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: create, Resource: topic},
-	{Key: 20, Name: "DeleteTopics", Min: 1, Max: 6, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: remove, Resource: topic},
+	{Key: 19, Name: "CreateTopics", Min: 0, Kafka4Min: 2, Max: 7, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: create, Resource: topic},
+	{Key: 20, Name: "DeleteTopics", Min: 0, Kafka4Min: 1, Max: 6, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: remove, Resource: topic},
 	{Key: 21, Name: "DeleteRecords", Min: 0, Max: 2, Listeners: OnBroker, Built: OnBroker, Operation: remove, Resource: topic},
 	{Key: 22, Name: "InitProducerId", Min: 0, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: write, Resource: transactional},
-	{Key: 23, Name: "OffsetForLeaderEpoch", Min: 2, Max: 4, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic},
+	{Key: 23, Name: "OffsetForLeaderEpoch", Min: 0, Kafka4Min: 2, Max: 4, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: topic},
 	{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: write, Resource: transactional},
 	{Key: 25, Name: "AddOffsetsToTxn", Min: 0, Max: 4, Listeners: OnBroker, Built: OnBroker, Operation: write, Resource: transactional},
 	{Key: 26, Name: "EndTxn", Min: 0, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: write, Resource: transactional},
-	{Key: 27, Name: "WriteTxnMarkers", Min: 1, Max: 2, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
+	{Key: 27, Name: "WriteTxnMarkers", Min: 0, Kafka4Min: 1, Max: 2, Listeners: OnBroker, Built: OnBroker, Operation: clusterAction, Resource: cluster},
 	{Key: 28, Name: "TxnOffsetCommit", Min: 0, Max: 6, Listeners: OnBroker, Built: OnBroker, Operation: write, Resource: transactional},
-	{Key: 29, Name: "DescribeAcls", Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Operation: describe, Resource: cluster},
-	{Key: 30, Name: "CreateAcls", Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
-	{Key: 31, Name: "DeleteAcls", Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
-	{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, Listeners: onBoth, Built: onBoth, Operation: describeConfig, Resource: topic},
+	{Key: 29, Name: "DescribeAcls", Min: 0, Kafka4Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Operation: describe, Resource: cluster},
+	{Key: 30, Name: "CreateAcls", Min: 0, Kafka4Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
+	{Key: 31, Name: "DeleteAcls", Min: 0, Kafka4Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
+	{Key: 32, Name: "DescribeConfigs", Min: 0, Kafka4Min: 1, Max: 4, Listeners: onBoth, Built: onBoth, Operation: describeConfig, Resource: topic},
 	{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alterConfig, Resource: topic},
-	{Key: 34, Name: "AlterReplicaLogDirs", Min: 1, Max: 2, Listeners: OnBroker, Built: OnBroker, Operation: alter, Resource: cluster},
-	{Key: 35, Name: "DescribeLogDirs", Min: 1, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster},
+	{Key: 34, Name: "AlterReplicaLogDirs", Min: 0, Kafka4Min: 1, Max: 2, Listeners: OnBroker, Built: OnBroker, Operation: alter, Resource: cluster},
+	{Key: 35, Name: "DescribeLogDirs", Min: 0, Kafka4Min: 1, Max: 5, Listeners: OnBroker, Built: OnBroker, Operation: describe, Resource: cluster},
 	{Key: 36, Name: "SaslAuthenticate", Min: 0, Max: 2, Listeners: onBoth, Built: onBoth},
 	{Key: 37, Name: "CreatePartitions", Min: 0, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: topic},
-	{Key: 38, Name: "CreateDelegationToken", Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true},
-	{Key: 39, Name: "RenewDelegationToken", Min: 1, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true},
-	{Key: 40, Name: "ExpireDelegationToken", Min: 1, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true},
-	{Key: 41, Name: "DescribeDelegationToken", Min: 1, Max: 3, Listeners: onBoth, Built: OnBroker},
+	{Key: 38, Name: "CreateDelegationToken", Min: 0, Kafka4Min: 1, Max: 3, Listeners: onBoth, Built: onBoth, Forwarded: true},
+	{Key: 39, Name: "RenewDelegationToken", Min: 0, Kafka4Min: 1, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true},
+	{Key: 40, Name: "ExpireDelegationToken", Min: 0, Kafka4Min: 1, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true},
+	{Key: 41, Name: "DescribeDelegationToken", Min: 0, Kafka4Min: 1, Max: 3, Listeners: onBoth, Built: OnBroker},
 	{Key: 42, Name: "DeleteGroups", Min: 0, Max: 3, Listeners: OnBroker, Built: OnBroker, Operation: remove, Resource: group},
 	{Key: 43, Name: "ElectLeaders", Min: 0, Max: 2, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alter, Resource: cluster},
 	{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, Listeners: onBoth, Built: onBoth, Forwarded: true, Operation: alterConfig, Resource: topic},
@@ -244,8 +243,11 @@ func (a *API) Serves(listener Listener, version int16) bool {
 	return a.Built&listener != 0 && a.Supports(version)
 }
 
-// Supports reports whether Apache Kafka 4.4 has this version of the API.
+// Supports reports whether this version of the API can be decoded.
 func (a *API) Supports(version int16) bool { return a.Min <= version && version <= a.Max }
+
+// IsLegacy reports whether Apache Kafka 4 has dropped a supported version.
+func (a *API) IsLegacy(version int16) bool { return version < a.Kafka4Min }
 
 // Advertised returns the APIs that an ApiVersions answer on listener lists, ordered by key.
 // software is the name that the client gave itself. Private APIs of broker listeners are listed for
@@ -259,9 +261,6 @@ func Advertised(listener Listener, software string) []kmsg.ApiVersionsResponseAp
 		}
 		k := kmsg.NewApiVersionsResponseApiKey()
 		k.ApiKey, k.MinVersion, k.MaxVersion = a.Key, a.Min, a.Max
-		if a.Key == produceKey {
-			k.MinVersion = produceAdvertisedMin
-		}
 		keys = append(keys, k)
 	}
 	return keys

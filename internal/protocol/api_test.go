@@ -9,10 +9,10 @@ import (
 )
 
 // apacheBroker and apacheController are Apache Kafka 4.4.0's ApiVersions answers on its two
-// listeners: key, min, max.
+// listeners: key, min, max. It also lists Produce 0 to 2, which it does not serve (KAFKA-18659).
 var (
 	apacheBroker = [][3]int16{
-		{0, 0, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 10}, {9, 1, 10}, {10, 0, 6}, {11, 0, 9}, {12, 0, 4}, {13, 0, 5}, {14, 0, 5},
+		{0, 3, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 10}, {9, 1, 10}, {10, 0, 6}, {11, 0, 9}, {12, 0, 4}, {13, 0, 5}, {14, 0, 5},
 		{15, 0, 6}, {16, 0, 5}, {17, 0, 1}, {18, 0, 5}, {19, 2, 7}, {20, 1, 6}, {21, 0, 2}, {22, 0, 5}, {23, 2, 4}, {24, 0, 5}, {25, 0, 4}, {26, 0, 5},
 		{27, 1, 2}, {28, 0, 6}, {29, 1, 3}, {30, 1, 3}, {31, 1, 3}, {32, 1, 4}, {33, 0, 2}, {34, 1, 2}, {35, 1, 5}, {36, 0, 2}, {37, 0, 3}, {38, 1, 3},
 		{39, 1, 2}, {40, 1, 2}, {41, 1, 3}, {42, 0, 3}, {43, 0, 2}, {44, 0, 1}, {45, 0, 1}, {46, 0, 0}, {47, 0, 0}, {48, 0, 1}, {49, 0, 1}, {50, 0, 0},
@@ -28,8 +28,8 @@ var (
 	}
 )
 
-// TestTableIsApaches: with every API built, the table advertises what Apache does. Only telemetry
-// (71 and 72) is missing there, which Apache shows only with a plug-in.
+// TestTableIsApaches: with every API built, the table advertises what Apache does, and the legacy
+// versions. Only telemetry (71 and 72) is missing there, which Apache shows only with a plug-in.
 func TestTableIsApaches(t *testing.T) {
 	for _, c := range []struct {
 		listener Listener
@@ -40,17 +40,13 @@ func TestTableIsApaches(t *testing.T) {
 			if a.Listeners&c.listener == 0 || a.Private || a.Key == 71 || a.Key == 72 {
 				continue
 			}
-			low := a.Min
-			if a.Key == produceKey {
-				low = produceAdvertisedMin
-			}
-			got = append(got, [3]int16{a.Key, low, a.Max})
+			got = append(got, [3]int16{a.Key, max(a.Min, a.Kafka4Min), a.Max})
 		}
 		if !slices.Equal(got, c.apache) {
 			t.Errorf("listener %d: the table has\n%v, Apache\n%v", c.listener, got, c.apache)
 		}
 		for _, k := range Advertised(c.listener, "apache-kafka-java") {
-			if k.ApiKey != 71 && k.ApiKey != 72 && !slices.Contains(c.apache, [3]int16{k.ApiKey, k.MinVersion, k.MaxVersion}) {
+			if k.ApiKey != 71 && k.ApiKey != 72 && !slices.Contains(c.apache, [3]int16{k.ApiKey, max(k.MinVersion, byKey[k.ApiKey].Kafka4Min), k.MaxVersion}) {
 				t.Errorf("listener %d advertises %d: %d-%d, which Apache does not", c.listener, k.ApiKey, k.MinVersion, k.MaxVersion)
 			}
 		}
@@ -104,7 +100,8 @@ func TestServes(t *testing.T) {
 		want     bool
 	}{
 		{0, OnBroker, 3, true},
-		{0, OnBroker, 2, false}, // advertised from 0, served from 3
+		{0, OnBroker, 0, true},
+		{1, OnBroker, 3, false},
 		{0, OnController, 9, false},
 		{3, OnBroker, 99, false},
 		{3, OnBroker, -1, false},

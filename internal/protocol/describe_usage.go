@@ -14,7 +14,16 @@ type DescribeUsageResponse struct {
 	Clients   []UsageEntry // the heaviest
 	// OnlyUser is the sender's user if that may not describe the cluster. All other fields then
 	// have only its load.
-	OnlyUser string `own:"added"`
+	OnlyUser string      `own:"added"`
+	Legacy   []LegacyUse `own:"added"` // of the last days, not only of WindowMs
+}
+
+// A LegacyUse says that a client has used a part of the protocol that Apache Kafka 4 lacks.
+type LegacyUse struct {
+	User, ClientID string
+	Uses           string // such as "Produce 2"
+	Requests       int64
+	LastMs         int64 // since 1970
 }
 
 // A UsageEntry is the load of a client, or a sum.

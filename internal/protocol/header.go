@@ -26,8 +26,8 @@ func (h RequestHeader) Flexible() bool {
 // ErrTruncated reports a frame that ends before its message does.
 var ErrTruncated = errors.New("the frame ends before its message does")
 
-// An UnsupportedError reports a request that no listener of a Kafka 4.4 broker serves. Its
-// connection is closed, as Apache does.
+// An UnsupportedError reports a request that no listener serves. Its connection is closed, as
+// Apache does.
 type UnsupportedError struct {
 	Key, Version int16
 }

@@ -65,9 +65,8 @@ func TestParseRequestHeaderRefuses(t *testing.T) {
 		{"API -1", "ffff000000000001ffff", true, nil},
 		{"Metadata v99", "0003006300000001ffff", true, nil},
 		{"Metadata v-1", "0003ffff00000001ffff", true, nil},
-		{"Produce v2", "0000000200000001ffff", true, nil},
+		{"Fetch v3", "0001000300000001ffff", true, nil},
 		{"LeaderAndIsr", "0004000000000001ffff", true, nil},
-		{"256 zero bytes", hex.EncodeToString(make([]byte, 256)), true, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, _, err := ParseRequestHeader(fromHex(t, c.frame), nil)

@@ -115,6 +115,7 @@ func (c *Client) duringEpoch(ctx context.Context, epoch int32) (_ context.Contex
 func (c *Client) Forward(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	sent, timeout := req, c.Timeout
 	if !auth.IsNode(ctx) {
+		defer withoutLegacyVersion(req)()
 		sent = seal(ctx, req)
 	}
 	if r, ok := req.(kmsg.TimeoutRequest); ok && r.Timeout() > 0 {

@@ -14,6 +14,17 @@ import (
 	"ottla/internal/protocol/records"
 )
 
+// withoutLegacyVersion raises a legacy version of req to the lowest that every controller accepts,
+// until restore is called. What the later version adds has its default in req.
+func withoutLegacyVersion(req kmsg.Request) (restore func()) {
+	version := req.GetVersion()
+	if api, ok := protocol.Lookup(req.Key()); ok && api.IsLegacy(version) {
+		req.SetVersion(api.Kafka4Min)
+		return func() { req.SetVersion(version) }
+	}
+	return func() {}
+}
+
 // seal returns the Envelope for a client's request.
 func seal(ctx context.Context, req kmsg.Request) *kmsg.EnvelopeRequest {
 	session := auth.From(ctx)

@@ -123,6 +123,7 @@ func readMessage(f *zip.File) (m message, err error) {
 		return m, err
 	}
 	for i := range m.Fields {
+		m.Fields[i].restoreLegacyFields()
 		m.Fields[i].resolve(m.CommonStructs)
 	}
 	return m, nil
@@ -152,6 +153,25 @@ func withoutComments(b []byte) []byte {
 		out.WriteByte(b[i])
 	}
 	return out.Bytes()
+}
+
+// legacyFields are the fields that Kafka 4 has removed with the versions that had them, by the type
+// of their array. Source: the schemas of Kafka 3.9.1.
+var legacyFields = map[string]struct {
+	index int
+	field field
+}{
+	"[]ListOffsetsPartition":         {3, field{Name: "MaxNumOffsets", Type: "int32", Versions: "0"}},
+	"[]OffsetCommitRequestPartition": {3, field{Name: "CommitTimestamp", Type: "int64", Versions: "1"}},
+}
+
+func (f *field) restoreLegacyFields() {
+	if legacy, ok := legacyFields[f.Type]; ok {
+		f.Fields = slices.Insert(f.Fields, legacy.index, legacy.field)
+	}
+	for i := range f.Fields {
+		f.Fields[i].restoreLegacyFields()
+	}
 }
 
 // resolve copies the fields of a common struct to the fields of its type.
