@@ -55,6 +55,13 @@ func (p *Partition) untrackOnRejoin(c metadata.PartitionChange, img *metadata.Im
 	}
 }
 
+// UntrackProducer is [storage.Producers.Untrack]. It does nothing if the log is not open.
+func (p *Partition) UntrackProducer(id int64) {
+	if log := p.view.Load().log; log != nil {
+		log.Producers().Untrack(id)
+	}
+}
+
 // IsProducerTooMany is [storage.Producers.IsTooMany]; false if the log is not open.
 func (p *Partition) IsProducerTooMany(id int64) bool {
 	log := p.view.Load().log

@@ -163,6 +163,13 @@ func (p *Producers) SetFirstID(id int64) {
 	p.mu.state.UntrackBelow(id)
 }
 
+// Untrack is [producerstate.State.Untrack]. The next snapshot saves the change.
+func (p *Producers) Untrack(id int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.state.Untrack(id)
+}
+
 // untrackAll is for a gap in the log's offsets, whose producers are unknown.
 func (p *Producers) untrackAll() {
 	p.mu.Lock()

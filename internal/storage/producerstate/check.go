@@ -27,7 +27,7 @@ func (s *State) Check(h *record.Header) (earlier Offsets, duplicate bool, err er
 		return earlier, false, &InvalidProducerEpochError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Current: p.epoch}
 	}
 	if p.epoch != record.NoProducerEpoch && !p.follows(h.ProducerEpoch, h.BaseSequence) {
-		return earlier, false, &OutOfOrderSequenceError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, Last: p.lastSequence()}
+		return earlier, false, &OutOfOrderSequenceError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Last: p.lastSequenceIn(h.ProducerEpoch)}
 	}
 	if !p.plain() && !h.Attributes.Transactional() {
 		return earlier, false, &InvalidTxnStateError{ProducerID: h.ProducerID}

@@ -7,12 +7,16 @@ import "fmt"
 // batch that is no longer known.
 type OutOfOrderSequenceError struct {
 	ProducerID int64
+	Epoch      int16 // of the batch
 	Sequence   int32 // of the batch's first record
 	Last       int32 // the last sequence known; -1 if there is none in this epoch
 }
 
 func (e *OutOfOrderSequenceError) Error() string {
-	return fmt.Sprintf("producer %d sent sequence %d after %d", e.ProducerID, e.Sequence, e.Last)
+	if e.Last < 0 {
+		return fmt.Sprintf("producer %d began epoch %d with sequence %d instead of 0", e.ProducerID, e.Epoch, e.Sequence)
+	}
+	return fmt.Sprintf("producer %d sent sequence %d after %d in epoch %d", e.ProducerID, e.Sequence, e.Last, e.Epoch)
 }
 
 // An InvalidProducerEpochError says that a newer instance of the producer is known. Clients see it

@@ -13,8 +13,9 @@ import (
 // leader, and their retries would be refused or stored out of order.
 //
 // So the state has the set of tracked producer ids. If the log has ever had a batch with such an
-// id, the state knows its producer. An id leaves the set when its producer is forgotten. It is
-// always safe to track fewer ids, and a state whose history is in doubt tracks none.
+// id, the state knows its producer. An id leaves the set when its producer is forgotten, or
+// when its first batch is refused for good. It is always safe to track fewer ids, and a state whose
+// history is in doubt tracks none.
 //
 // Apache Kafka 4.4 accepts any first sequence. KAFKA-15591 refuses one above 0 in a log that has
 // never had a record.
@@ -25,7 +26,7 @@ func (s *State) CheckFirst(h *record.Header) error {
 	if h.BaseSequence == 0 || s.byID[h.ProducerID] != nil || !s.tracked.has(h.ProducerID) {
 		return nil
 	}
-	return &OutOfOrderSequenceError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, Last: record.NoSequence}
+	return &OutOfOrderSequenceError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Last: record.NoSequence}
 }
 
 // TrackFrom says that no producer with this id or a higher one has written to the log yet. It does
@@ -43,6 +44,13 @@ func (s *State) UntrackBelow(id int64) {
 	s.tracked = slices.DeleteFunc(s.tracked, func(r idRange) bool { return r.to <= id })
 	if len(s.tracked) > 0 {
 		s.tracked[0].from = max(s.tracked[0].from, id)
+	}
+}
+
+// Untrack lets a producer that the state does not know begin with any sequence.
+func (s *State) Untrack(id int64) {
+	if s.byID[id] == nil {
+		s.tracked = s.tracked.without(id)
 	}
 }
 

@@ -44,6 +44,19 @@ func TestOnlyForgottenProducersContinue(t *testing.T) {
 	}
 }
 
+func TestSequenceErrorNamesEpoch(t *testing.T) {
+	s := newLog()
+	s.Note(&record.Header{ProducerID: 7, LastOffsetDelta: 5}, nil, segment.Position{}, 0)
+	for h, want := range map[record.Header]string{
+		{ProducerID: 7, BaseSequence: 8}:                   "producer 7 sent sequence 8 after 5 in epoch 0",
+		{ProducerID: 7, BaseSequence: 6, ProducerEpoch: 1}: "producer 7 began epoch 1 with sequence 6 instead of 0",
+	} {
+		if _, _, err := s.Check(&h); err == nil || err.Error() != want {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}
+
 func TestProducerThatExpiresInSnapshotContinues(t *testing.T) {
 	s := newLog()
 	s.Note(&record.Header{ProducerID: 7}, nil, segment.Position{}, 0)

@@ -101,9 +101,15 @@ func (p *producer) state(id int64) Producer {
 
 // follows reports whether a batch that begins with sequence first in the given epoch may come next.
 func (p *producer) follows(epoch int16, first int32) bool {
-	last := p.lastSequence()
-	if epoch != p.epoch {
-		last = record.NoSequence
-	}
+	last := p.lastSequenceIn(epoch)
 	return int64(first) == int64(last)+1 || first == 0 && last == 1<<31-1
+}
+
+// lastSequenceIn returns the last sequence of an epoch, or NoSequence if that is not the current
+// one.
+func (p *producer) lastSequenceIn(epoch int16) int32 {
+	if epoch != p.epoch {
+		return record.NoSequence
+	}
+	return p.lastSequence()
 }

@@ -60,7 +60,7 @@ func (s *State) CheckVerified(h *record.Header, v *Verification) error {
 		return &InvalidTxnStateError{ProducerID: h.ProducerID, Unknown: true}
 	}
 	if h.BaseSequence > v.lowest {
-		return &OutOfOrderSequenceError{ProducerID: h.ProducerID, Sequence: h.BaseSequence, Last: v.lowest - 1}
+		return &OutOfOrderSequenceError{ProducerID: h.ProducerID, Epoch: h.ProducerEpoch, Sequence: h.BaseSequence, Last: v.lowest - 1}
 	}
 	return nil
 }
