@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"ottla/internal/observe/usage"
 	"ottla/internal/protocol"
@@ -23,6 +24,7 @@ type Usage struct {
 	Missing   []int32       `json:"missing_brokers" doc:"brokers whose load is not included: they do not respond, or do not count it"`
 	OnlyUser  string        `json:"only_user,omitempty" doc:"the user, if it may not describe the cluster, and so sees only its own load"`
 	Seconds   float64       `json:"seconds,omitempty" doc:"of the period, if one was asked for, as far as it was recorded; a rate times this is its total"`
+	Legacy    []LegacyUse   `json:"legacy,omitempty" doc:"clients that Apache Kafka 4 would refuse, seen in the last eight days since the brokers' start; not with a period"`
 	// Traffic has the mean rates of topics during the period, for [Usage.WithPrefixes].
 	Traffic []Topic `json:"-"`
 }
@@ -32,7 +34,8 @@ func (u Usage) OfUser(user string) Usage {
 	own := func(rows []ClientRates) []ClientRates {
 		return filled(slices.DeleteFunc(slices.Clone(rows), func(r ClientRates) bool { return r.User != user }))
 	}
-	return Usage{Users: own(u.Users), Clients: own(u.Clients), Missing: u.Missing, OnlyUser: user, Seconds: u.Seconds, Traffic: u.Traffic}
+	legacy := slices.DeleteFunc(slices.Clone(u.Legacy), func(l LegacyUse) bool { return l.User != user })
+	return Usage{Users: own(u.Users), Clients: own(u.Clients), Legacy: legacy, Missing: u.Missing, OnlyUser: user, Seconds: u.Seconds, Traffic: u.Traffic}
 }
 
 // WithPrefixes returns u with the sums of topics by prefix; see [SumByPrefix]. The rates of a
@@ -67,6 +70,28 @@ type ClientRates struct {
 // Weight returns the figure by which clients are ranked, in bytes per second.
 func (r ClientRates) Weight() float64 { return r.Produced + r.Fetched + usage.RequestBytes*r.Requests }
 
+// A LegacyUse says that a client has used a part of the protocol that Apache Kafka 4 lacks.
+type LegacyUse struct {
+	User     string    `json:"user"`
+	ClientID string    `json:"client_id"`
+	Uses     string    `json:"uses" doc:"an API with its version, or the SCRAM of old librdkafka"`
+	Requests int64     `json:"requests"`
+	Last     time.Time `json:"last"`
+}
+
+// sumLegacy joins the uses that brokers report, and sorts them by client.
+func sumLegacy(reported []protocol.LegacyUse) []LegacyUse {
+	sums := map[[3]string]LegacyUse{}
+	for _, r := range reported {
+		key := [3]string{r.User, r.ClientID, r.Uses}
+		last := time.UnixMilli(max(r.LastMs, sums[key].Last.UnixMilli())).UTC()
+		sums[key] = LegacyUse{r.User, r.ClientID, r.Uses, sums[key].Requests + r.Requests, last}
+	}
+	return slices.SortedFunc(maps.Values(sums), func(a, b LegacyUse) int {
+		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Uses, b.Uses))
+	})
+}
+
 // RackRates are fetched bytes, by the reader's rack compared with the broker's.
 type RackRates struct {
 	Same    float64 `json:"same_rack" doc:"bytes per second"`
@@ -95,12 +120,14 @@ func (c *Cluster) Usage(ctx context.Context) (Usage, error) {
 
 func sumUsage(replies []reply[*protocol.DescribeUsageResponse]) Usage {
 	u, users, clients := Usage{Missing: []int32{}}, rateSums{}, rateSums{}
+	var legacy []protocol.LegacyUse
 	for _, r := range replies {
 		if r.err != nil {
 			u.Missing = append(u.Missing, r.NodeID)
 			continue
 		}
 		u.OnlyUser = cmp.Or(u.OnlyUser, r.resp.OnlyUser)
+		legacy = append(legacy, r.resp.Legacy...)
 		seconds := float64(max(r.resp.WindowMs, 1)) / 1000
 		u.Consumers.add(r.resp.All, seconds)
 		u.Followers.add(r.resp.Followers, seconds)
@@ -118,7 +145,7 @@ func sumUsage(replies []reply[*protocol.DescribeUsageResponse]) Usage {
 		rest.User = usage.Other
 		users.add(rest, seconds)
 	}
-	u.Users, u.Clients = users.sorted(), clients.sorted()
+	u.Users, u.Clients, u.Legacy = users.sorted(), clients.sorted(), sumLegacy(legacy)
 	return u
 }
 

@@ -21,7 +21,14 @@ func (b *Broker) countRequest(ctx context.Context, r *transport.Request) {
 	case r.Conn.MarkedNode() && isOfFollower(r.Body):
 	case r.Header.Key == int16(kmsg.ApiVersions) && r.Conn.Listener().Logins != nil && auth.From(ctx).Principal == auth.Anonymous:
 	default:
-		r.Conn.Usage().Request(b.Usage, usage.Client(localapi.ChargedClient(ctx)))
+		meter := r.Conn.Usage()
+		meter.Request(b.Usage, usage.Client(localapi.ChargedClient(ctx)))
+		if r.API.IsLegacy(r.Header.Version) {
+			meter.Legacy(usage.Legacy{API: r.API.Name, Version: r.Header.Version})
+		}
+		if r.Conn.UsesLegacyScram() {
+			meter.Legacy(usage.LegacyScram)
+		}
 	}
 }
 
@@ -45,6 +52,9 @@ func (f *fetching) countBytes() {
 func (b *Broker) describeUsage(ctx context.Context, _ *protocol.DescribeUsageRequest) *protocol.DescribeUsageResponse {
 	s := b.Usage.Snapshot()
 	resp := &protocol.DescribeUsageResponse{WindowMs: max(s.Window, time.Second).Milliseconds(), Users: each(s.Users, recentLoad), Clients: each(s.Clients, recentLoad)}
+	for _, u := range s.Legacy {
+		resp.Legacy = append(resp.Legacy, protocol.LegacyUse{User: u.User, ClientID: u.ID, Uses: u.Legacy.String(), Requests: u.Requests, LastMs: u.Last.UnixMilli()})
+	}
 	if b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.Describe) {
 		resp.All, resp.Followers = recentLoad(s.All), recentLoad(s.Followers)
 		return resp
@@ -52,6 +62,7 @@ func (b *Broker) describeUsage(ctx context.Context, _ *protocol.DescribeUsageReq
 	user := localapi.ChargedClient(ctx).User
 	ofOthers := func(e protocol.UsageEntry) bool { return e.User != user }
 	resp.OnlyUser, resp.Users, resp.Clients = user, slices.DeleteFunc(resp.Users, ofOthers), slices.DeleteFunc(resp.Clients, ofOthers)
+	resp.Legacy = slices.DeleteFunc(resp.Legacy, func(u protocol.LegacyUse) bool { return u.User != user })
 	if len(resp.Users) > 0 {
 		resp.All = resp.Users[0]
 	}

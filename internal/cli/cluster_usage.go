@@ -35,8 +35,12 @@ type usageFilter struct {
 	top         int
 }
 
+func (f usageFilter) hides(user string) bool {
+	return f.user != "" && user != strings.TrimPrefix(f.user, "User:")
+}
+
 func (f usageFilter) apply(rows []admin.ClientRates) []admin.ClientRates {
-	rows = slices.DeleteFunc(rows, func(r admin.ClientRates) bool { return f.user != "" && r.User != strings.TrimPrefix(f.user, "User:") })
+	rows = slices.DeleteFunc(rows, func(r admin.ClientRates) bool { return f.hides(r.User) })
 	by := usageOrders[f.order]
 	slices.SortStableFunc(rows, func(a, b admin.ClientRates) int { return cmp.Compare(by(b), by(a)) })
 	return topRows(rows, f.top)
@@ -80,6 +84,7 @@ func (a *app) clusterUsage() *cobra.Command {
 				a.note("this is the load of %s; that of others, and sizes, need the permission DESCRIBE on the cluster", u.OnlyUser)
 			}
 			u.Users, u.Clients, u.Prefixes = filter.apply(u.Users), filter.apply(u.Clients), topRows(u.Prefixes, filter.top)
+			u.Legacy = slices.DeleteFunc(u.Legacy, func(l admin.LegacyUse) bool { return filter.hides(l.User) })
 			if a.format == "name" {
 				return lines(a, u.Users, func(r admin.ClientRates) (string, string) { return r.User, r.User })
 			}
@@ -111,6 +116,19 @@ func (a *app) askUsage(ctx context.Context, prefixes []string, last string) (u a
 		topics, err = a.ask(client).Topics(ctx, details)
 	}
 	return u.WithPrefixes(topics, prefixes, func(string) bool { return true }), err // the brokers have left out the rest
+}
+
+// writeLegacyUses lists all uses, whatever --top says: each would stop a migration to Apache Kafka.
+func writeLegacyUses(w io.Writer, uses []admin.LegacyUse) {
+	if len(uses) == 0 {
+		return
+	}
+	cells := [][]string{{"USER", "CLIENT ID", "USES WHAT KAFKA 4 LACKS", "REQUESTS", "LAST"}}
+	for _, l := range uses {
+		cells = append(cells, []string{l.User, orDash(l.ClientID), l.Uses, humanize.Count(l.Requests), humanize.Duration(max(0, time.Since(l.Last))) + " ago"})
+	}
+	fmt.Fprintln(w)
+	writeTable(w, cells, []bool{false, false, false, true, true})
 }
 
 func writeUsage(w io.Writer, u admin.Usage) {
@@ -147,6 +165,8 @@ func writeUsage(w io.Writer, u admin.Usage) {
 		fmt.Fprintln(w)
 		writeTable(w, cells, right)
 	}
+
+	writeLegacyUses(w, u.Legacy)
 
 	cells = [][]string{{"PREFIX", "TOPICS", "PARTITIONS", "ON DISK", "REMOTE", "PRODUCED", "FETCHED"}}
 	for _, p := range u.Prefixes {

@@ -107,7 +107,7 @@ var mayImport = map[string]string{
 	"objstore/s3":           "auth/awsconfig objstore objstore/transfer",
 	"objstore/azure":        "objstore objstore/transfer",
 	"observe/alerts":        "observe/health",
-	"observe/checklist":     "auth auth/acl auth/sasl config observe/health policy",
+	"observe/checklist":     "auth auth/acl auth/sasl config observe/health observe/usage policy",
 	"observe/usage":         "protocol/records",
 	"observe/clientmetrics": "config record",
 	"observe/grouplag":      "protocol",

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/humanize"
 	"ottla/internal/config"
 	"ottla/internal/observe/health"
+	"ottla/internal/observe/usage"
 	"ottla/internal/policy"
 )
 
@@ -32,6 +33,7 @@ type Broker struct {
 	DefaultQuotas []string
 	Policies      policy.Rules
 	Violators     []string // the topics that violate one of Policies, sorted
+	Legacy        []usage.LegacyUse
 }
 
 // A Disk is the result of probing a log directory.
@@ -67,6 +69,7 @@ var brokerChecks = []check[*Broker]{
 	{"authorization", (*Broker).authorization},
 	{"quotas", (*Broker).quotas},
 	{"policies", (*Broker).policies},
+	{"legacy-clients", (*Broker).legacyClients},
 }
 
 // Check returns the broker's findings.
@@ -177,6 +180,20 @@ func (b *Broker) memoryMaps() []Finding {
 func (b *Broker) configuration() []Finding {
 	n := len(b.Config.Warnings())
 	return found("%s", humanize.Plural(n, "warning")).require(n == 0, Warn, "Run `ottla config check FILE` on that machine.")
+}
+
+// legacyClients names the clients that would fail after a migration to Apache Kafka 4.
+func (b *Broker) legacyClients() []Finding {
+	var clients []string
+	for _, u := range b.Legacy {
+		clients = append(clients, fmt.Sprintf("%q of user %q (%s)", u.ID, u.User, u.Legacy))
+	}
+	if len(clients) == 0 {
+		return []Finding{found("no client was seen that Apache Kafka 4 would refuse")}
+	}
+	slices.Sort(clients) // so that the findings of brokers can be merged
+	return found("Apache Kafka 4 would refuse %s", humanize.Few(clients, 10)).require(false, Warn,
+		"Upgrade these clients before you go back to Apache Kafka. `ottla cluster usage` lists all, with their last request.")
 }
 
 const securityGuide = "See docs/howto/secure-running.md."

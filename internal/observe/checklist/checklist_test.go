@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/observe/health"
+	"ottla/internal/observe/usage"
 	"ottla/internal/policy"
 )
 
@@ -60,17 +61,18 @@ func TestSettings(t *testing.T) {
 
 func TestBrokerFacts(t *testing.T) {
 	for want, change := range map[string]func(*Broker){
-		"fail topics":      func(b *Broker) { b.Health.Uncovered = []health.TopicDurability{{Name: "t", Replicas: 1}} },
-		"fail protections": func(b *Broker) { b.Health.Protections.NotFinalized = true },
-		"warn disk-space":  func(b *Broker) { b.Health.Dirs[0].Free = 29 },
-		"warn file-system": func(b *Broker) { b.Disks[0].FileSystem = "nfs" },
-		"fail file-system": func(b *Broker) { b.Disks[0].FileSystem = "tmpfs" },
-		"warn fsync":       func(b *Broker) { b.Disks[0].Slow = true },
-		"unknown fsync":    func(b *Broker) { b.Disks[0].Failure = os.ErrDeadlineExceeded },
-		"warn open-files":  func(b *Broker) { b.MaxFiles = 1024 },
-		"warn memory-maps": func(b *Broker) { b.Segments = 40_000 },
-		"warn policies":    func(b *Broker) { b.Violators = []string{"legacy"} },
-		"warn quotas":      func(b *Broker) { b.DefaultQuotas = b.DefaultQuotas[:1] },
+		"fail topics":         func(b *Broker) { b.Health.Uncovered = []health.TopicDurability{{Name: "t", Replicas: 1}} },
+		"fail protections":    func(b *Broker) { b.Health.Protections.NotFinalized = true },
+		"warn disk-space":     func(b *Broker) { b.Health.Dirs[0].Free = 29 },
+		"warn file-system":    func(b *Broker) { b.Disks[0].FileSystem = "nfs" },
+		"fail file-system":    func(b *Broker) { b.Disks[0].FileSystem = "tmpfs" },
+		"warn fsync":          func(b *Broker) { b.Disks[0].Slow = true },
+		"unknown fsync":       func(b *Broker) { b.Disks[0].Failure = os.ErrDeadlineExceeded },
+		"warn open-files":     func(b *Broker) { b.MaxFiles = 1024 },
+		"warn memory-maps":    func(b *Broker) { b.Segments = 40_000 },
+		"warn policies":       func(b *Broker) { b.Violators = []string{"legacy"} },
+		"warn legacy-clients": func(b *Broker) { b.Legacy = []usage.LegacyUse{{Legacy: usage.LegacyScram}} },
+		"warn quotas":         func(b *Broker) { b.DefaultQuotas = b.DefaultQuotas[:1] },
 	} {
 		b := readyBroker(t)
 		change(b)

@@ -4,7 +4,8 @@
 // nothing. The [Recorder] drains the meters into tables that keep the heaviest users and clients.
 // Read [Meter.Request], then table.go.
 //
-// The lock order is Recorder.mu, a Meter, and a shard of a table or of the set of meters.
+// The lock order is Recorder.mu, a Meter, and a shard of a table or of the set of meters, or the
+// legacy table.
 package usage
 
 import (
@@ -85,7 +86,8 @@ type Meter struct {
 	mu       sync.Mutex
 	recorder *Recorder // nil before the first request
 	client   Client
-	counts   Counts // since the last drain
+	counts   Counts           // since the last drain
+	legacy   map[Legacy]int64 // requests since the last drain
 }
 
 // Request counts a request. All that is counted until the next one belongs to the same client. Only
@@ -101,6 +103,16 @@ func (m *Meter) Request(r *Recorder, c Client) {
 	}
 	m.client = c
 	m.counts.Requests++
+}
+
+// Legacy counts that the current request uses a legacy part of the protocol.
+func (m *Meter) Legacy(l Legacy) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.legacy == nil {
+		m.legacy = map[Legacy]int64{}
+	}
+	m.legacy[l]++
 }
 
 // Produced counts the bytes of a Produce request.
@@ -141,13 +153,17 @@ func (m *Meter) drain() {
 }
 
 func (m *Meter) drainLocked() {
-	if m.counts == (Counts{}) {
+	if m.counts == (Counts{}) && len(m.legacy) == 0 {
 		return
 	}
-	user := label(m.client.User)
-	m.recorder.users.add(Client{User: user}, m.counts)
-	m.recorder.clients.add(Client{user, label(m.client.ID)}, m.counts)
+	client := Client{label(m.client.User), label(m.client.ID)}
+	m.recorder.users.add(Client{User: client.User}, m.counts)
+	m.recorder.clients.add(client, m.counts)
+	for l, requests := range m.legacy {
+		m.recorder.legacy.add(client, l, requests)
+	}
 	m.counts = Counts{}
+	clear(m.legacy)
 }
 
 // A meterSet has the meters of the open connections.

@@ -17,6 +17,7 @@ type Recorder struct {
 	meters meterSet
 	// users has a table of its own, so that a user's sum is complete whatever ids it invents.
 	users, clients table
+	legacy         legacyTable
 	replicated     [len(ByRack{})]atomic.Int64 // bytes since the last drain
 
 	mu struct { // no Meter takes it
@@ -50,6 +51,7 @@ func (r *Recorder) rotate() {
 	r.drainLocked()
 	r.users.rotate()
 	r.clients.rotate()
+	r.legacy.expire()
 	r.mu.followers.rotate()
 	r.mu.previous, r.mu.current = r.mu.current, time.Now()
 }
@@ -78,6 +80,8 @@ type Snapshot struct {
 	Users, Clients []Entry
 	// All is the load of all clients, listed or not. Followers has only fetched bytes.
 	All, Followers Entry
+	// Legacy has the uses of the last [LegacyMemory], those with the most requests first.
+	Legacy []LegacyUse
 }
 
 // Snapshot returns all that was counted until now. It visits each open connection.
@@ -85,7 +89,7 @@ func (r *Recorder) Snapshot() Snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.drainLocked()
-	s := Snapshot{Window: time.Since(r.mu.previous)}
+	s := Snapshot{Window: time.Since(r.mu.previous), Legacy: r.legacy.read()}
 	s.Clients, _ = r.clients.read() // first, so that no client has more than its user
 	s.Users, s.All = r.users.read()
 	r.mu.followers.addTo(&s.Followers)

@@ -149,3 +149,45 @@ func TestPrefix(t *testing.T) {
 		}
 	}
 }
+
+// A client that ran once is listed for over a week, whatever floods follow, and the floods count.
+func TestLegacyUses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, produce := NewRecorder(), Legacy{API: "Produce", Version: 2}
+		send := func(c Client) {
+			var m Meter
+			m.Request(r, c)
+			m.Legacy(produce)
+			m.Close()
+		}
+		find := func(c Client) (requests int64) {
+			for _, u := range r.Snapshot().Legacy {
+				if u.Client == c {
+					requests += u.Requests
+				}
+			}
+			return requests
+		}
+		weekly, late := Client{"shop", "weekly"}, Client{"shop", "late"}
+		send(weekly)
+		for i := range 1000 {
+			send(Client{"flood", fmt.Sprint(i)})
+		}
+		send(late)
+		for i := range 2000 {
+			send(Client{fmt.Sprint(i), "flood"})
+		}
+		time.Sleep(7 * 24 * time.Hour)
+		send(late)
+		r.rotate()
+		if n := len(r.Snapshot().Legacy); n != maxLegacyUses+1 || find(weekly) != 1 || find(late) != 2 ||
+			find(Client{"flood", Other}) != 1000-maxLegacyUsesOfUser || find(Client{Other, Other}) == 0 {
+			t.Errorf("%d uses: %+v", n, r.Snapshot().Legacy[:5])
+		}
+		time.Sleep(2 * 24 * time.Hour)
+		r.rotate()
+		if uses := r.Snapshot().Legacy; len(uses) != 1 || uses[0].Client != late {
+			t.Errorf("%d uses are left, want only %v", len(uses), late)
+		}
+	})
+}
