@@ -36,6 +36,7 @@ func (r *Reporter) Checklist(ctx context.Context) []checklist.Finding {
 	b.Replicas = b.Config.IntOr(config.DefaultFactorKey, img.DefaultReplicas())
 	b.MinISR = b.Config.IntOr(config.MinISRKey, img.DefaultMinISR(metadata.SafeReplicas))
 	b.MaxFiles, b.MaxMaps = vfs.Limits()
+	b.Legacy = r.Usage.Snapshot().Legacy
 	b.Policies, b.DefaultQuotas = policy.FromSettings(img.Config(metadata.ClusterDefaults)), defaultQuotas(img)
 	for topic := range b.Policies.Violations(img, b.Config.Topic(nil), func(string) bool { return true }) {
 		b.Violators = append(b.Violators, topic)

@@ -15,7 +15,7 @@ func (r *Reporter) BrokerMetrics() (summaries, partitions []prometheus.Collector
 	summaries = []prometheus.Collector{
 		newCollector(s.collectQueues, shareUnfinished, shareOldest),
 		newCollector(s.collectTopics, topicSize),
-		newCollector(s.collectUsage, userLoad.requests, userLoad.bytes, userLoad.throttled,
+		newCollector(s.collectUsage, legacyRequests, userLoad.requests, userLoad.bytes, userLoad.throttled,
 			clientLoad.requests, clientLoad.bytes, clientLoad.throttled, fetchedByRack, storedByPrefix),
 		newCollector(s.collectGroups, groupMembers, groupState, groupRebalances, groupLagRecords, groupLagSeconds, groupLagEstimated),
 		newCollector(s.collectTransactions, txnOpen, txnEnding, txnOldest, txnEnded),

@@ -27,6 +27,8 @@ var (
 		prometheus.NewDesc("ottla_usage_client_bytes_total", "Bytes of record batches of those clients, by direction: produced or fetched.", []string{"user", "client_id", "direction"}, nil),
 		prometheus.NewDesc("ottla_usage_client_throttled_seconds_total", "Throttle time imposed on those clients.", []string{"user", "client_id"}, nil),
 	}
+	legacyRequests = prometheus.NewDesc("ottla_usage_legacy_requests_total",
+		"Requests that Apache Kafka 4 would refuse, for the 100 most frequent pairs of a client and what it uses, such as Produce 2.", []string{"user", "client_id", "uses"}, nil)
 	fetchedByRack = prometheus.NewDesc("ottla_usage_fetched_bytes_total",
 		"Bytes of record batches sent to a consumer or follower, by its rack compared with this broker's: same, other or unknown.", []string{"reader", "locality"}, nil)
 	storedByPrefix = prometheus.NewDesc("ottla_usage_stored_bytes",
@@ -41,6 +43,9 @@ func (s source) collectUsage(metrics chan<- prometheus.Metric) {
 	}
 	for _, e := range load.Clients[:min(len(load.Clients), maxUsageSeries)] {
 		clientLoad.collect(metrics, e.Total, e.User, e.ID)
+	}
+	for _, u := range load.Legacy[:min(len(load.Legacy), maxUsageSeries)] {
+		metrics <- prometheus.MustNewConstMetric(legacyRequests, prometheus.CounterValue, float64(u.Requests), u.User, u.ID, u.Legacy.String())
 	}
 	for at, name := range []string{usage.UnknownRack: "unknown", usage.SameRack: "same", usage.OtherRack: "other"} {
 		metrics <- prometheus.MustNewConstMetric(fetchedByRack, prometheus.CounterValue, float64(load.All.Total.Fetched[at]), "consumer", name)
