@@ -29,6 +29,19 @@ func (v listenerView) brokers() (out []brokerEndpoint) {
 	return out
 }
 
+// brokersOrSelf returns the brokers of a Metadata response. If all are fenced, as when the whole
+// cluster stops, that is this one. librdkafka 2.10 and later forgets each broker that a response
+// lacks, also its bootstrap servers, and after an empty list it never connects again.
+func (v listenerView) brokersOrSelf() []brokerEndpoint {
+	out := v.brokers()
+	if self := v.img.Broker(v.broker.view.NodeID); len(out) == 0 && self != nil {
+		if e, ok := self.Endpoint(v.listener); ok {
+			return []brokerEndpoint{{self, e}}
+		}
+	}
+	return out
+}
+
 // leaderError returns the error code for a partition whose leader clients cannot reach, or 0.
 func (v listenerView) leaderError(p *metadata.Partition) int16 {
 	leader := v.img.Broker(p.Leader)

@@ -34,7 +34,7 @@ func (b *Broker) metadata(ctx context.Context, r *transport.Request) (transport.
 	v := listenerView{b, img, auth.From(ctx).Listener}
 	resp.ClusterID = &b.view.ClusterID
 	resp.ControllerID = b.view.NodeID // every broker forwards to the active controller (KIP-590)
-	resp.Brokers = each(v.brokers(), func(e brokerEndpoint) kmsg.MetadataResponseBroker {
+	resp.Brokers = each(v.brokersOrSelf(), func(e brokerEndpoint) kmsg.MetadataResponseBroker {
 		rb := kmsg.NewMetadataResponseBroker()
 		rb.NodeID, rb.Host, rb.Port, rb.Rack = e.ID, e.Host, int32(e.Port), e.Rack
 		return rb
