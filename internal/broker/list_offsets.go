@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,6 +66,7 @@ type offsetSearch struct {
 	part    *replica.Partition
 	options replica.ListOffsetsOptions
 	sync    replica.PendingSync
+	most    int // offsets in the response, in version 0
 	out     *kmsg.ListOffsetsResponseTopicPartition
 }
 
@@ -77,6 +79,7 @@ func (s *offsetSearch) prepare(l *lookup, req *kmsg.ListOffsetsRequest, topic st
 	if req.Version < timestampSince[p.Timestamp] {
 		return kerr.UnsupportedVersion
 	}
+	s.most = max(0, int(p.MaxNumOffsets))
 	s.options = replica.ListOffsetsOptions{
 		Timestamp: p.Timestamp, LeaderEpoch: p.CurrentLeaderEpoch, Isolation: replica.Isolation(req.IsolationLevel),
 		AnyReplica: req.ReplicaID == debugConsumerID,
@@ -95,6 +98,9 @@ func (s *offsetSearch) run(l *lookup, req *kmsg.ListOffsetsRequest) error {
 	s.sync.Await(l.ctx)
 	ctx, cancel := context.WithTimeout(l.ctx, l.broker.view.Config().Duration("remote.list.offsets.request.timeout.ms")) // only remote storage may take long
 	defer cancel()
+	if req.Version == 0 {
+		return s.runLegacy(ctx)
+	}
 	found, err := s.part.ListOffsets(ctx, s.options)
 	if err != nil {
 		return err
@@ -108,6 +114,30 @@ func (s *offsetSearch) run(l *lookup, req *kmsg.ListOffsetsRequest) error {
 			protocol.SetUpstream(s.out, upstream)
 		}
 	}
+	return nil
+}
+
+// runLegacy fills in the response of version 0: a descending list of offsets at which a consumer
+// may begin. It has the offset that later versions find, or else the end, and then the log start
+// offset. Kafka lists the base offsets of segments instead, and goes by the times of their files.
+func (s *offsetSearch) runLegacy(ctx context.Context) error {
+	timestamps := []int64{replica.EarliestTimestamp}
+	if s.options.Timestamp != replica.EarliestTimestamp {
+		// The end precedes the search, so that it is not past a record that the search has missed.
+		timestamps = slices.Compact(append(timestamps, replica.LatestTimestamp, s.options.Timestamp))
+	}
+	var found []int64
+	for _, s.options.Timestamp = range timestamps {
+		f, err := s.part.ListOffsets(ctx, s.options)
+		if err != nil {
+			return err
+		}
+		if f.Offset >= 0 {
+			found = append(found, f.Offset)
+		}
+	}
+	offsets := slices.Compact([]int64{found[len(found)-1], found[0]})
+	s.out.OldStyleOffsets = offsets[:min(len(offsets), s.most)]
 	return nil
 }
 

@@ -18,6 +18,10 @@ func (b *Broker) offsetForLeaderEpoch(ctx context.Context, req *kmsg.OffsetForLe
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	l := b.lookup(ctx, time.Now())
 	l.follower = b.authorizer.AllowsCluster(auth.Quietly(ctx), auth.ClusterAction)
+	replicaID := req.ReplicaID
+	if req.Version < 3 { // it has no such field, and the default would let a follower respond
+		replicaID = -1
+	}
 	resp.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -26,7 +30,7 @@ func (b *Broker) offsetForLeaderEpoch(ctx context.Context, req *kmsg.OffsetForLe
 		for j := range t.Partitions {
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			rp.Partition = t.Partitions[j].Partition
-			end, err := l.epochEnd(req.ReplicaID, t.Topic, &t.Partitions[j])
+			end, err := l.epochEnd(replicaID, t.Topic, &t.Partitions[j])
 			rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = errcode.Of(err), end.Epoch, end.Offset
 			out.Partitions = append(out.Partitions, rp)
 		}

@@ -232,13 +232,30 @@ func (p *producing) appendPartition(topic *metadata.Topic, in *kmsg.ProduceReque
 	if err != nil {
 		return true, err
 	}
+	defer func() {
+		if err != nil {
+			excuseFirstBatch(part, in.Records, err)
+		}
+	}()
 	if !part.IsLeader() { // the client may already know that the leader is here
 		p.releaseAndAwait(part)
 	}
 	settings := part.Config()
 	rules := settings.Produce
 	rules.Now, rules.NoZstd, rules.Done = p.now.UnixMilli(), p.req.Version < 7, p.ctx.Done()
-	v, err := p.validate(topic.Name, settings.Schemas, &rules, in.Records)
+	batch := in.Records
+	switch {
+	case p.req.Version >= firstBatchVersion:
+	case len(batch) == 0: // an empty message set
+		return true, nil
+	case record.IsMessageSet(batch):
+		c := convertedBatches.Get().(*convertedBatch)
+		defer convertedBatches.Put(c)
+		if batch, err = c.convert(&rules, batch); err != nil {
+			return true, err
+		}
+	}
+	v, err := p.validate(topic.Name, settings.Schemas, &rules, batch)
 	if err != nil {
 		return true, err
 	}
