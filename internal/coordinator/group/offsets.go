@@ -175,19 +175,39 @@ func (m *Machine) replayOffset(k offsetKey, v *records.OffsetCommitValue, txn *r
 	m.fence(txn).Open = true
 }
 
-// writeOffset writes a commit as Apache 4.4 does: in version 1 if it has its own expiry, else in 4.
-// txn is the transaction that it is part of, or nil.
+// topicIDHeader is the record header that holds the topic id of a commit in version 3.
+const topicIDHeader = "ottla.topic.id"
+
+// restoreTopicID gives a replayed commit the topic id of its header, if it has one.
+func restoreTopicID(r *runner.Record) {
+	if v, ok := r.Value.(*records.OffsetCommitValue); ok {
+		for _, h := range r.Headers {
+			if string(h.Key) == topicIDHeader && len(h.Value) == len(v.TopicID) {
+				v.TopicID = uuid.UUID(h.Value)
+			}
+		}
+	}
+}
+
+// writeOffset writes a commit. txn is the transaction that it is part of, or nil.
+//
+// Monitors such as Burrow read these records, and their releases from before Kafka 4 cannot decode
+// version 4. So a commit has version 3, as in Kafka 3.9, unless another coordinator could miss the
+// header with its topic id. As in Kafka, one with its own expiry has version 1.
 func (m *Machine) writeOffset(k offsetKey, o offset, txn *runner.Txn) {
 	v := records.NewOffsetCommitValue()
 	v.Offset, v.LeaderEpoch, v.Metadata, v.TopicID = o.offset, o.leaderEpoch, o.metadata, o.topicID
 	v.CommitTimestamp, v.ExpireTimestamp = o.commitMs, o.expireMs
-	version := int16(4)
-	if o.expireMs >= 0 {
-		version = 1
+	r := runner.Record{Key: &records.OffsetCommitKey{Group: k.group, Topic: k.topic, Partition: k.partition}, Value: v, Version: 4, Txn: txn}
+	switch {
+	case o.expireMs >= 0:
 		// Version 1 has no field for them, and the log must give the same state.
-		v.LeaderEpoch, v.TopicID = -1, uuid.Zero
+		r.Version, v.LeaderEpoch, v.TopicID = 1, -1, uuid.Zero
+	case m.image.AtLatestLevel():
+		r.Version = 3
+		r.Headers = append(make([]runner.Header, 0, 2), runner.Header{Key: []byte(topicIDHeader), Value: v.TopicID[:]}) // and the owner's
 	}
-	m.writeRecord(runner.Record{Key: &records.OffsetCommitKey{Group: k.group, Topic: k.topic, Partition: k.partition}, Value: v, Version: version, Txn: txn})
+	m.writeRecord(r)
 }
 
 // deleteOffset writes the tombstone of an offset.

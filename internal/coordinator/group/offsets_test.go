@@ -10,6 +10,7 @@ import (
 	"ottla/internal/base/uuid"
 	"ottla/internal/coordinator/runner"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/record"
 )
@@ -71,6 +72,29 @@ func TestOffsetsOfATopicCreatedAgain(t *testing.T) {
 	w.take(w.machine.SetImage(w.now, w.image, []runner.DeletedTopic{{ID: second, Name: "t"}}))
 	want("fetch after that of the second", fetched(w, second), int64(-1))
 	w.checkReplay()
+}
+
+// TestCommitForOldMonitors: a commit has version 3 once all coordinators read the topic id from its
+// header.
+func TestCommitForOldMonitors(t *testing.T) {
+	for level, want := range map[protocol.OttlaVersion]int16{protocol.OttlaVersion3: 4, protocol.OttlaVersion4: 3} {
+		w := newWorld(t)
+		w.topic("t", 1)
+		d := metadata.NewDelta(w.image)
+		if err := d.Replay(metadata.OttlaVersionRecord(level)); err != nil {
+			t.Fatal(err)
+		}
+		w.image = d.Apply(w.image.Offset+1, 1)
+		w.take(w.machine.SetImage(w.now, w.image, nil))
+		commitByID(w, w.ofTopic["t"], 5)
+		if got := w.log[len(w.log)-1].Version; got != want {
+			t.Errorf("at level %d a commit has version %d, want %d", level, got, want)
+		}
+		w.restart()
+		if own, other := fetched(w, w.ofTopic["t"]), fetched(w, uuid.UUID{1}); own != 5 || other != -1 {
+			t.Errorf("at level %d the topic has the offset %d, and another of its name %d", level, own, other)
+		}
+	}
 }
 
 // TestDeletedTopicInATransaction: the offsets of a deleted topic also go from open transactions.

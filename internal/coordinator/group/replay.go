@@ -29,6 +29,7 @@ func (m *Machine) Replay(r runner.Record) {
 	of := m.touch(id)
 	m.charges.transfer(of, r.Owner(of.owner))
 	m.deletedShares.replay(&r)
+	restoreTopicID(&r)
 	m.replay(r.Key, r.Value, r.Txn)
 }
 
