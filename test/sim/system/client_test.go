@@ -227,6 +227,9 @@ func (c *client) metadata(broker int32) (map[partitionID]partitionState, error) 
 	if resp == nil {
 		return nil, err
 	}
+	if len(resp.Brokers) == 0 { // librdkafka would never connect again
+		c.fail("no-brokers", "node %d lists no broker", broker)
+	}
 	states := map[partitionID]partitionState{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

@@ -106,8 +106,11 @@ func (c *client) decode(p *partition, got kmsg.FetchResponseTopicPartition, r *r
 // identify returns the entry of a record, or an error if the record is not as it was sent.
 func (c *client) identify(p *partition, rec record.Record) (*entry, error) {
 	var e *entry
+	text := rec.Value // a legacy producer sends no headers
 	if len(rec.Headers) > 0 {
-		id, _ := strconv.Atoi(string(rec.Headers[0].Value)) // a wrong id fails the comparison below
+		text = rec.Headers[0].Value
+	}
+	if id, err := strconv.Atoi(string(text)); err == nil { // a wrong id fails the comparison below
 		e = c.history.entry(id)
 	}
 	if e != nil {

@@ -43,6 +43,7 @@ const (
 // menu is everything that a plan can do. A new feature adds its operations here.
 var menu = []operation{
 	{"write", clientOp, 2, "topic for every acks sequence stale bytes inflight", drawWrite, write},
+	{"write-legacy", clientOp, 1, "topic for every", drawWriteLegacy, writeLegacy},
 	{"overtake", clientOp, 2, "topic for every", drawOvertake, overtake},
 	{"keep-quiet", clientOp, 2, "topic for", drawConsume, keepQuiet},
 	{"transact", clientOp, 2, "topic also for every open id old refresh offsets abandon force", drawTransact, transact},

@@ -94,10 +94,11 @@ func (c *client) seek(o *groupOffset) error {
 	return c.changeOffsets(o.commitRequest(offset), fmt.Sprint(offset), o)
 }
 
-// commitOffsets commits offsets of partition 0 of a topic for a group of its own.
+// commitOffsets commits offsets of partition 0 of a topic for a group of its own, by any version.
 func commitOffsets(r *run, s step) {
 	c := r.newClient()
 	defer c.close()
+	c.versions[kmsg.OffsetCommit] = pick[int16](s.rand(), 0, 1, 9, 9)
 	o := r.history.newGroupOffset(fmt.Sprint("group-", c.number), r.topic(s.text("topic")).partition(0))
 	r.during(s, 300*time.Millisecond, func() bool { return !errors.Is(c.seek(o), errTopicDeleted) })
 }

@@ -96,6 +96,10 @@ func (p *producer) init(id int64, epoch int16) error {
 // move on to others, so that each key's last value or tombstone stays its last. A topic with a
 // number of "keys" returns to the first after the last.
 func (p *producer) newBatch(to *partition, txn *transaction) *batch {
+	return p.batchOf(p.newEntries(to, txn)...)
+}
+
+func (p *producer) newEntries(to *partition, txn *transaction) []*entry {
 	entries := make([]*entry, 1+p.rng.IntN(3))
 	for i := range entries {
 		e := &entry{partition: to, txn: txn, idempotent: p.id >= 0, timestamp: p.producerTime(), tombstone: p.rng.IntN(5) == 0, valueBytes: p.valueBytes}
@@ -106,7 +110,7 @@ func (p *producer) newBatch(to *partition, txn *transaction) *batch {
 		}
 		entries[i] = e
 	}
-	return p.batchOf(entries...)
+	return entries
 }
 
 // batchOf adds entries of one partition and transaction to the history, and returns their batch.

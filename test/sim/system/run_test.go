@@ -22,6 +22,7 @@ const patience = 90 * time.Second
 
 // An execution runs one plan in a synctest bubble. It ends at the first violation.
 type execution struct {
+	steps   []step // of the plan
 	t       *testing.T
 	ctx     context.Context // ends with the execution
 	end     context.CancelFunc
@@ -62,7 +63,7 @@ type run struct {
 
 // execute runs a plan, audits the clusters, and fails t with the first violation.
 func execute(t *testing.T, p plan) {
-	x := &execution{t: t, began: time.Now(), lastFault: time.Now()}
+	x := &execution{t: t, steps: p.steps, began: time.Now(), lastFault: time.Now()}
 	x.ctx, x.end = context.WithCancel(context.Background())
 	net, common := newNetwork(p.cluster), new(commonHistory)
 	defer net.awaitStrays()

@@ -186,7 +186,11 @@ func (g *shareGroup) work(ctx context.Context, s step, atRest bool) {
 // what its successor has delivered, so repeats are a violation only in a cluster at rest.
 func (g *shareGroup) receive(records []*kgo.Record, atRest bool) (entries []*entry) {
 	for _, rec := range records {
-		id, _ := strconv.Atoi(string(rec.Headers[0].Value)) // fetch checks that records are unaltered
+		text := rec.Value // a legacy producer sends no headers
+		if len(rec.Headers) > 0 {
+			text = rec.Headers[0].Value
+		}
+		id, _ := strconv.Atoi(string(text)) // fetch checks that records are unaltered
 		e := g.history.entry(id)
 		g.mu.Lock()
 		g.received[e] = true
