@@ -201,6 +201,13 @@ bench: ## beside Apache Kafka, alternating in one run, as root; about an hour, i
 bench-mirror: build ## a mirror beside MirrorMaker 2: a backlog, the same at a round trip of 100 ms, the lag, and a failover; some minutes, as root. PARTS="backlog distant lag failover" picks parts. QUICK=1 only checks that it works
 	go run ./test/bench/mirror $(if $(PARTS),-parts '$(PARTS)') $(if $(QUICK),-quick)
 
+.PHONY: legacy bench-legacy
+legacy: ## by hand, as root: each legacy API version beside Apache Kafka 3.9.1; old releases of sarama, kafka-go, the Java client, kcat and Burrow, and kafka-python's old protocols. RUN=regexp picks tests, such as TestClients/ottla/kcat
+	go test -count=1 -tags legacy -timeout 30m -v -run '$(RUN)' ./test/legacy
+
+bench-legacy: build ## a broker's CPU time for a GB by Produce 2, beside today's version; some minutes. QUICK=1 only checks that it works
+	go run ./test/bench/legacy $(if $(QUICK),-mb 20)
+
 .PHONY: sign-in
 sign-in: ## by hand: sign-in at Keycloak, the guide's block on nginx, and groups' ACLs after a return to Apache Kafka
 	go test -count=1 -tags signin -timeout 30m -v ./test/signin

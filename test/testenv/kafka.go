@@ -27,6 +27,11 @@ func KafkaNode(ctx context.Context, port int, data string, settings []string) (*
 	if err != nil {
 		return nil, err
 	}
+	return KafkaNodeOf(ctx, jars, port, data, settings)
+}
+
+// KafkaNodeOf is [KafkaNode] for the release in a folder of [Jars], from 3.9 on.
+func KafkaNodeOf(ctx context.Context, jars string, port int, data string, settings []string) (*exec.Cmd, error) {
 	listeners := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d", port, port+1)
 	lines := append([]string{
 		"process.roles=broker,controller", "node.id=1", "controller.listener.names=CONTROLLER", listeners, "advertised." + listeners,
