@@ -4,6 +4,12 @@ package main
 // of a producer's first batches, and responses that are current. Others refuse an ordinary client.
 var clientMutants = []mutant{
 	{
+		name: "a converted message gets the timestamp of the first", file: "internal/record/legacy.go",
+		old:    "timestamp-c.h.BaseTimestamp,",
+		new:    "int64(0),",
+		script: "legacy-producers.txt",
+	},
+	{
 		name: "a new producer may begin at any sequence", file: "internal/storage/producerstate/first_batch.go",
 		old:    "if h.BaseSequence == 0 ||",
 		new:    "if h.BaseSequence >= 0 ||",

@@ -5,12 +5,6 @@ package main
 // script which no longer reaches its fault is noticed.
 var scriptMutants = []mutant{
 	{
-		name: "a converted message gets the timestamp of the first", file: "internal/record/legacy.go",
-		old:    "timestamp-c.h.BaseTimestamp,",
-		new:    "int64(0),",
-		script: "legacy-producers.txt",
-	},
-	{
 		name: "a deleted user keeps its connections", file: "internal/transport/sessions.go",
 		old:    "err != nil && !c.servesCluster()",
 		new:    "err != nil && c.servesCluster()",
