@@ -282,7 +282,15 @@ func (e *entry) mayBeCompacted(now time.Time) bool {
 	}
 	return slices.ContainsFunc(e.partition.entries, func(later *entry) bool {
 		mayFollow := later.offset > e.offset || later.offset < 0 || !later.idempotent
-		return later.key == e.key && mayFollow && later.outcome() != aborted && !later.sent.After(now)
+		return later.key == e.key && (mayFollow || later.isRepeatedAfter(e.offset)) && later.outcome() != aborted && !later.sent.After(now)
+	})
+}
+
+// isRepeatedAfter reports whether a trimmed record was read again beyond an offset. As in
+// checkOffsets, the partition may have forgotten its producer and appended a retry.
+func (e *entry) isRepeatedAfter(offset int64) bool {
+	return e.offset < e.partition.trimmedTo() && slices.ContainsFunc(e.partition.readings, func(r reading) bool {
+		return slices.ContainsFunc(r.sightings, func(s sighting) bool { return s.entry == e && s.at > offset })
 	})
 }
 
