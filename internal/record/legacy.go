@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"io"
 	"math"
@@ -55,7 +56,7 @@ func (p *Produce) Convert(buf, set []byte) ([]byte, error) {
 		defer held.release()
 	}
 	batch, err := c.run(buf, messages, &held)
-	if err == errLargeBatch {
+	if errors.Is(err, errLargeBatch) {
 		held.awaitLarge()
 		batch, err = c.run(buf, messages, &held)
 	}

@@ -80,7 +80,7 @@ func TestConvertRefuses(t *testing.T) {
 	}
 	wrapped := func(set []byte) []byte { return messageset.Wrap(1, messageset.Gzip, set) }
 	noise := make([]byte, 2000)
-	rand.NewChaCha8([32]byte{}).Read(noise)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	for _, test := range []struct {
 		name  string
 		set   []byte

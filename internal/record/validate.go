@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -68,7 +69,7 @@ func (p *Produce) Validate(records []byte) (Validated, error) {
 		held.acquire()
 		defer held.release()
 	}
-	if err = w.run(batch, &held); err == errLargeBatch {
+	if err = w.run(batch, &held); errors.Is(err, errLargeBatch) {
 		held.awaitLarge()
 		w = walk{p: p, h: &h}
 		err = w.run(batch, &held)
