@@ -18,7 +18,7 @@ func (s *hidden) requests(key, version int16) iter.Seq2[string, kmsg.Request] {
 	return func(yield func(string, kmsg.Request) bool) {
 		for _, variant := range append([]string{""}, variants[kmsg.Key(key)]...) {
 			req := kmsg.RequestForKey(key)
-			if req == nil {
+			if req == nil || key == int16(kmsg.Produce) && version < 3 && variant != "" { // it has no transactional id
 				return
 			}
 			s.fill(reflect.ValueOf(req).Elem(), "")

@@ -146,7 +146,7 @@ func TestForbiddenToUser(t *testing.T) {
 }
 
 // askAll has ask send every request in every version that a kind of listener serves, and adds the
-// outcomes to got.
+// outcomes to got. That of a legacy version is added only if it differs from the oldest of Kafka 4.
 func (s *hidden) askAll(got map[string][]string, kind protocol.Listener, apache bool, ask func(kmsg.Request) string) {
 	name := "broker"
 	if kind == protocol.OnController {
@@ -157,11 +157,23 @@ func (s *hidden) askAll(got map[string][]string, kind protocol.Listener, apache 
 		if !ok || api.Listeners&kind == 0 || !apache && api.Built&kind == 0 {
 			continue
 		}
-		for version := api.Min; version <= api.Max; version++ {
+		oldest := map[string]string{} // by row
+		askVersion := func(version int16) {
 			for variant, req := range s.requests(api.Key, version) {
-				row := name + "\t" + api.Name + variant
-				got[row] = append(got[row], strconv.Itoa(int(version))+"\t"+ask(req))
+				row, outcome := name+"\t"+api.Name+variant, ask(req)
+				if oldest[row] == "" {
+					oldest[row] = outcome
+				}
+				if !api.IsLegacy(version) || outcome != oldest[row] {
+					got[row] = append(got[row], strconv.Itoa(int(version))+"\t"+outcome)
+				}
 			}
+		}
+		for version := max(api.Min, api.Kafka4Min); version <= api.Max; version++ {
+			askVersion(version)
+		}
+		for version := api.Min; api.IsLegacy(version) && !apache; version++ {
+			askVersion(version)
 		}
 	}
 }

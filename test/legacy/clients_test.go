@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -239,9 +241,16 @@ func startZooKeeper(t *testing.T, port int, dir string) *rig.Process {
 	must(t, err)
 	p, err := rig.Start(cmd)
 	must(t, err)
-	must(t, p.Await(t.Context(), "listen", func(context.Context) bool {
+	must(t, p.Await(t.Context(), "serve", func(context.Context) bool { // it listens before that
 		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
-		return err == nil && conn.Close() == nil
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(time.Second))
+		_, _ = io.WriteString(conn, "srvr")
+		status, _ := io.ReadAll(conn)
+		return strings.Contains(string(status), "Mode: standalone")
 	}))
 	return p
 }

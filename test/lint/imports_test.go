@@ -164,6 +164,7 @@ var mayImport = map[string]string{
 	"deploy/sandbox":     "test/testenv",
 	"test/bench":         "test/bench/rig test/bench/report test/testenv tools/docgen",
 	"test/bench/mirror":  "test/bench/rig test/testenv",
+	"test/bench/legacy":  "protocol record transport test/bench/rig test/messageset",
 	"test/bench/query":   "test/bench/rig test/testenv",
 	"test/bench/rig":     "test/testenv",
 	"test/bench/tables":  "test/bench/report test/bench/rig test/testenv",
