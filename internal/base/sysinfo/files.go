@@ -150,19 +150,16 @@ func findHierarchies(root string) (all []hierarchy) {
 	if err != nil {
 		return nil
 	}
-	mounts, err := self.MountInfo()
-	if err != nil {
-		return nil
-	}
+	mounts := parseMounts(read(root, "proc", strconv.Itoa(self.PID), "mountinfo"))
 	slices.SortStableFunc(memberships, func(a, b procfs.Cgroup) int { return len(a.Controllers) - len(b.Controllers) })
 	for _, group := range memberships {
 		for _, m := range mounts {
 			if !holds(m, group) {
 				continue
 			}
-			top := filepath.Join(root, m.MountPoint)
+			top := filepath.Join(root, m.point)
 			// In a container the mount may begin at the container's own group.
-			below, err := filepath.Rel(m.Root, group.Path)
+			below, err := filepath.Rel(m.root, group.Path)
 			if err != nil || !filepath.IsLocal(below) {
 				below = "."
 			}
@@ -180,13 +177,30 @@ func findHierarchies(root string) (all []hierarchy) {
 	return all
 }
 
-// holds reports whether m is where the hierarchy of group is mounted.
-func holds(m *procfs.MountInfo, group procfs.Cgroup) bool {
-	if len(group.Controllers) == 0 {
-		return m.FSType == "cgroup2"
+// A mount is a line of /proc/PID/mountinfo.
+type mount struct {
+	root, point, fsType string
+	options             []string // of the file system
+}
+
+// parseMounts reads each line on its own. procfs rejects them all if one has a space in its
+// options, as that of Docker Desktop's drive under WSL 2 does.
+func parseMounts(text string) (mounts []mount) {
+	for line := range strings.Lines(text) {
+		before, after, _ := strings.Cut(line, " - ")
+		if place, fs := strings.Fields(before), strings.Fields(after); len(place) >= 5 && len(fs) >= 2 {
+			mounts = append(mounts, mount{place[3], place[4], fs[0], strings.Split(fs[len(fs)-1], ",")})
+		}
 	}
-	_, there := m.SuperOptions[group.Controllers[0]]
-	return m.FSType == "cgroup" && there
+	return mounts
+}
+
+// holds reports whether m is where the hierarchy of group is mounted.
+func holds(m mount, group procfs.Cgroup) bool {
+	if len(group.Controllers) == 0 {
+		return m.fsType == "cgroup2"
+	}
+	return m.fsType == "cgroup" && slices.Contains(m.options, group.Controllers[0])
 }
 
 // read returns what a file contains, or "" if it cannot be read.

@@ -7,6 +7,7 @@
 package sysinfo
 
 import (
+	"cmp"
 	"runtime"
 	"time"
 )
@@ -20,9 +21,12 @@ func CPU() (used time.Duration, cores float64) {
 
 // Memory returns how many bytes this process and its neighbours may use, and how many they do. The
 // neighbours are the processes of the control group with the smallest limit, or else of the
-// machine. Files that the kernel caches and can drop do not count as used. Both are 0 if the system
+// machine. Files that the kernel caches and can drop do not count as used. Each is 0 if the system
 // does not tell.
-func Memory() (used, limit int64) { return here.memory() }
+func Memory() (used, limit int64) {
+	used, limit = here.memory()
+	return used, cmp.Or(limit, installedMemory())
+}
 
 // A Pressure is which share of the last 10 seconds, from 0 to 1, at least one thread stood still
 // because it had to wait for a resource.
