@@ -76,9 +76,11 @@ type osFile struct {
 	// them holds writing for reading until it has stored its error in failed.
 	writing sync.RWMutex
 	failed  atomic.Pointer[error]
-	// uncounted says that the kernel does not count the cached pages of this file.
-	uncounted atomic.Bool
-	direct    struct { // a second descriptor, for Overwrite
+	// blindProbes counts the probes of the page cache that miss the pages of this file. Only the
+	// first Prefetch counts them, and sets probed: a later one could race with an eviction.
+	blindProbes atomic.Int32
+	probed      atomic.Bool
+	direct      struct { // a second descriptor, for Overwrite
 		once sync.Once
 		file *osFile // nil if there is none
 	}

@@ -3,6 +3,8 @@ package vfs
 import (
 	"errors"
 	"os"
+	"slices"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -48,13 +50,12 @@ func (o *osFile) Forget(off, n int64) {
 	_ = o.rangeCall("fadvise64", func(fd int, off, n int64) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }, off, n) // it is a hint
 }
 
+// probes are the ways to ask the page cache, the best first. The last cannot tell.
+var probes = [...]func(fd int, off, n int64) error{countCached, probeEnds, func(int, int64, int64) error { return nil }}
+
 // Cached implements [File].
 func (o *osFile) Cached(off, n int64) bool {
-	probe := countCached
-	if o.uncounted.Load() {
-		probe = probeEnds
-	}
-	return n <= 0 || o.rangeCall("probe the page cache", probe, off, n) == nil
+	return n <= 0 || o.rangeCall("probe the page cache", probes[o.blindProbes.Load()], off, n) == nil
 }
 
 // countCached returns EAGAIN if a page of a range is not in memory.
@@ -83,9 +84,28 @@ func cachedPages(fd int, off, n int64) int64 {
 func probeEnds(fd int, off, n int64) error {
 	var b [1]byte
 	for _, at := range [...]int64{off + n - 1, off} {
-		if _, err := unix.Preadv2(fd, [][]byte{b[:]}, at, unix.RWF_NOWAIT); err == unix.EAGAIN {
+		switch _, err := unix.Preadv2(fd, [][]byte{b[:]}, at, unix.RWF_NOWAIT); err {
+		case unix.EAGAIN:
 			return err
+		case unix.EOPNOTSUPP: // as on overlayfs
+			return countMapped(fd, off, n)
 		}
+	}
+	return nil
+}
+
+// countMapped is countCached by a mapping, which on overlayfs is one of the underlying file.
+func countMapped(fd int, off, n int64) error {
+	page := int64(os.Getpagesize())
+	mapped, err := unix.Mmap(fd, off/page*page, int(off%page+n), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = unix.Munmap(mapped) }() // it fails only for a wrong address
+	resident := make([]byte, (int64(len(mapped))+page-1)/page)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(len(mapped)), uintptr(unsafe.Pointer(&resident[0])))
+	if errno != 0 || slices.ContainsFunc(resident, func(state byte) bool { return state&1 == 0 }) {
+		return unix.EAGAIN
 	}
 	return nil
 }
@@ -108,8 +128,10 @@ func (o *osFile) Prefetch(off, n int64) {
 			_ = unix.Fadvise(int(fd), at, end-at, unix.FADV_WILLNEED)
 		}
 		var last [1]byte
-		if read, _ := unix.Pread(int(fd), last[:], off+n-1); read == 1 && countCached(int(fd), off+n-1, 1) != nil { // as on overlayfs and ZFS
-			o.uncounted.Store(true)
+		if read, _ := unix.Pread(int(fd), last[:], off+n-1); read == 1 && !o.probed.Swap(true) {
+			for probes[o.blindProbes.Load()](int(fd), off+n-1, 1) != nil { // as on overlayfs and ZFS
+				o.blindProbes.Add(1)
+			}
 		}
 	})
 }
