@@ -171,7 +171,14 @@ func (d *Directory) list(ctx context.Context, dir, prefix string, yield func(Obj
 	if errors.Is(err, fs.ErrNotExist) {
 		return true
 	}
-	if err = cmp.Or(ctx.Err(), err); err != nil {
+	if ctx.Err() != nil {
+		yield(Object{}, ctx.Err())
+		return false
+	}
+	if err != nil && len(dir) > len(prefix) { // such as lost+found
+		return yield(Object{Name: dir}, err)
+	}
+	if err != nil {
 		yield(Object{}, err)
 		return false
 	}
@@ -196,11 +203,11 @@ func (d *Directory) list(ctx context.Context, dir, prefix string, yield func(Obj
 		if errors.Is(err, fs.ErrNotExist) { // it was deleted meanwhile
 			continue
 		}
-		if err != nil {
-			yield(Object{}, err)
-			return false
+		o := Object{Name: name}
+		if err == nil {
+			o.Size, o.Modified = info.Size(), info.ModTime()
 		}
-		if !yield(Object{Name: name, Size: info.Size(), Modified: info.ModTime()}, nil) {
+		if !yield(o, err) {
 			return false
 		}
 	}
@@ -252,7 +259,9 @@ func (d *Directory) RemoveUnfinished(ctx context.Context, prefix string, before 
 	entries, err := d.fs.ReadDir(dir)
 	for _, e := range entries {
 		if e.IsDir() {
-			err = d.RemoveUnfinished(ctx, prefix+e.Name()+"/", before)
+			if err = d.RemoveUnfinished(ctx, prefix+e.Name()+"/", before); errors.Is(err, fs.ErrPermission) {
+				err = nil // It is another user's folder.
+			}
 		} else if strings.HasSuffix(e.Name(), unfinished) {
 			err = d.removeIfOlder(filepath.Join(dir, e.Name()), before)
 		}

@@ -31,8 +31,9 @@ type Store interface {
 	// or the store sends less, reading ends with io.ErrUnexpectedEOF. The caller closes it. ctx
 	// also ends the reading.
 	Get(ctx context.Context, name string, off, n int64) (io.ReadCloser, error)
-	// List yields the objects whose names begin with prefix, in no particular order. After an
-	// error it yields nothing more.
+	// List yields the objects whose names begin with prefix, in no particular order. A folder
+	// is none. An error that comes with a Name concerns only that file or folder, which may be
+	// another program's, and the listing can go on. After any other it yields nothing more.
 	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
 	// Delete removes an object. If there is none, that is no error.
 	Delete(ctx context.Context, name string) error
@@ -43,6 +44,13 @@ type Versioner interface {
 	// Versioned reports whether the service would keep a version of the named object, which must
 	// exist, after its deletion. An error means that this is unknown.
 	Versioned(ctx context.Context, name string) (bool, error)
+}
+
+// An Addresser is a [Store] in a bucket of S3.
+type Addresser interface {
+	// HostStyle reports whether requests to an endpoint have the bucket in the host's name, and not
+	// in the path.
+	HostStyle(endpoint *url.URL) bool
 }
 
 // A Cleaner is a [Store] in which a Put that was interrupted leaves data that no listing shows.

@@ -95,7 +95,7 @@ func (s *store) List(ctx context.Context, prefix string) iter.Seq2[objstore.Obje
 				return
 			}
 			for _, item := range page.Segment.BlobItems {
-				if value(item.Metadata["hdi_isfolder"]) == "true" { // a directory of a hierarchical namespace
+				if value(item.Metadata["hdi_isfolder"]) == "true" || strings.HasSuffix(value(item.Name), "/") { // a directory, or its marker
 					continue
 				}
 				name, properties := strings.TrimPrefix(value(item.Name), s.prefix), value(item.Properties)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"ottla/internal/objstore"
 )
@@ -69,6 +70,9 @@ func (s *bucketStore) List(ctx context.Context, prefix string) iter.Seq2[objstor
 			return
 		}
 		for o := range client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
+			if o.Err == nil && strings.HasSuffix(o.Key, "/") { // S3's console marks a folder so
+				continue
+			}
 			if !yield(objstore.Object{Name: strings.TrimPrefix(o.Key, s.prefix), Size: o.Size, Modified: o.LastModified}, s.explain(o.Err)) || o.Err != nil {
 				return
 			}
@@ -106,6 +110,11 @@ func (s *bucketStore) Versioned(ctx context.Context, name string) (bool, error) 
 	// That request needs a permission of its own. An object's version id needs none.
 	info, err := client.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
 	return info.VersionID != "" && info.VersionID != "null", s.explain(err)
+}
+
+// HostStyle implements [objstore.Addresser], by the rule of minio-go.
+func (s *bucketStore) HostStyle(endpoint *url.URL) bool {
+	return s.lookup == minio.BucketLookupDNS || s.lookup == minio.BucketLookupAuto && s3utils.IsVirtualHostSupported(*endpoint, s.bucket)
 }
 
 // explain adds to an answer of the service what the reader can do.

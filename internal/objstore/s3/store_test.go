@@ -145,3 +145,13 @@ func TestEndpointMayEndInTheBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestFolderMarkerIsNoObject(t *testing.T) {
+	s := startS3(t, func(w http.ResponseWriter, _ *http.Request) bool {
+		_, _ = io.WriteString(w, "<ListBucketResult><Contents><Key>a/</Key></Contents><Contents><Key>a/b</Key></Contents></ListBucketResult>")
+		return true
+	}).open(t, "")
+	if got := list(t, s, "a/"); len(got) != 1 || !strings.HasPrefix(got[0], "a/b") {
+		t.Errorf("the store lists %q", got)
+	}
+}
