@@ -3,11 +3,14 @@ package cli
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/quote"
 	"ottla/internal/objstore"
+	"ottla/internal/tiered"
 )
 
 const versionedWarning = "warning: the store has versioning enabled, so deleted segments remain as old versions, readable and billed. " +
@@ -48,6 +51,12 @@ func (a *app) tierCheck() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
+			began := time.Now()
+			owners, err := tiered.CheckListing(ctx, store)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			result.Steps = append(result.Steps, objstore.CheckStep{Name: "list the root", Duration: time.Since(began)})
 			steps := make([]StoreStep, len(result.Steps))
 			for i, s := range result.Steps {
 				steps[i] = StoreStep{Step: s.Name, Bytes: s.Bytes, Seconds: s.Duration.Seconds()}
@@ -57,6 +66,9 @@ func (a *app) tierCheck() *cobra.Command {
 			}
 			if result.Versioned {
 				a.note(versionedWarning)
+			}
+			for _, id := range owners {
+				a.note("cluster %s uses the store; any other needs another prefix", quote.Text(id))
 			}
 			a.note("the store works")
 			return nil

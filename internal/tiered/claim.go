@@ -23,22 +23,6 @@ import (
 // clusters begins the names of the objects by which clusters say that a place is theirs.
 const clusters = "ottla-clusters/"
 
-// Clusters returns the ids of the clusters that use a store.
-func Clusters(ctx context.Context, store objstore.Store) ([]string, error) {
-	return names(ctx, store, clusters)
-}
-
-// names returns the names of the objects that begin with a prefix, without it.
-func names(ctx context.Context, store objstore.Store, prefix string) (rest []string, err error) {
-	for o, err := range store.List(ctx, prefix) {
-		if err != nil {
-			return nil, err
-		}
-		rest = append(rest, strings.TrimPrefix(o.Name, prefix))
-	}
-	return rest, nil
-}
-
 // Disown notes that a cluster uses a store no more. It must be gone for good: it would delete what
 // others store there.
 func Disown(ctx context.Context, store objstore.Store, cluster string) error {
@@ -107,7 +91,7 @@ func (c *claim) acquire(ctx context.Context, needed bool) (bool, error) {
 
 func (c *claim) establish(ctx context.Context, needed bool) (bool, error) {
 	// The probes are listed first: they are deleted only after the claim is written.
-	probing, err := names(ctx, c.store, c.probePrefix())
+	probing, err := c.probing(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -120,7 +104,7 @@ func (c *claim) establish(ctx context.Context, needed bool) (bool, error) {
 	if !found || err != nil {
 		return false, err
 	}
-	probing, err = names(ctx, c.store, c.probePrefix())
+	probing, err = c.probing(ctx)
 	for _, broker := range probing {
 		err = errors.Join(err, c.store.Delete(ctx, c.probePrefix()+broker))
 	}
@@ -154,7 +138,7 @@ func (c *claim) mayWrite(ctx context.Context, probing []string, needed bool) (bo
 			return false, err
 		}
 		var err error
-		if probing, err = names(ctx, c.store, c.probePrefix()); err != nil { // of two that probe at once, one sees the other
+		if probing, err = c.probing(ctx); err != nil { // of two that probe at once, one sees the other
 			return false, err
 		}
 	}
@@ -172,6 +156,11 @@ func (c *claim) mayWrite(ctx context.Context, probing []string, needed bool) (bo
 }
 
 func (c *claim) probePrefix() string { return probes + c.ClusterID + "/" }
+
+// probing returns the brokers whose probes are in the store.
+func (c *claim) probing(ctx context.Context) ([]string, error) {
+	return names(ctx, c.store, c.probePrefix(), func(broker string, _ int64) bool { return isNumber(broker) })
+}
 
 // write writes the claim. It fails if another cluster has come at the same time.
 func (c *claim) write(ctx context.Context) error {
@@ -247,24 +236,15 @@ func (c *claim) missing(why string) error {
 		"if it is the right store, and is new or was emptied on purpose, create that object, empty", clusters, c.ClusterID, why)
 }
 
-// hasSegments reports whether a store has a whole segment.
-func hasSegments(ctx context.Context, store objstore.Store) (bool, error) {
-	for o, err := range store.List(ctx, "") {
-		if _, suffix, ok := ParseSegmentName(o.Name); err != nil || ok && suffix == ManifestSuffix {
-			return err == nil, err
-		}
-	}
-	return false, nil
-}
-
 // verifyStored fails unless the claimed store has the objects of a segment that were just written.
 // The store may have been unmounted, or mounted again, while they were.
 func (c *claim) verifyStored(ctx context.Context, s *Segment) error {
 	if err := c.verify(ctx); err != nil {
 		return err
 	}
-	suffixes, err := names(ctx, c.store, s.String())
-	for _, suffix := range []string{LogSuffix, IndexesSuffix, ManifestSuffix} {
+	all := []string{LogSuffix, IndexesSuffix, ManifestSuffix}
+	suffixes, err := names(ctx, c.store, s.String(), func(suffix string, _ int64) bool { return slices.Contains(all, suffix) })
+	for _, suffix := range all {
 		if err == nil && !slices.Contains(suffixes, suffix) {
 			return fmt.Errorf("the store lacks %s%s, which was just written: see that it stays mounted", s.String(), suffix)
 		}

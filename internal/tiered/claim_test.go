@@ -40,7 +40,7 @@ func (c *claim) expect(t *testing.T, want bool, refusal string) {
 
 func expectObjects(t *testing.T, store objstore.Store, want ...string) {
 	t.Helper()
-	if got, err := names(t.Context(), store, ""); err != nil || !slices.Equal(got, want) {
+	if got, err := names(t.Context(), store, "", func(string, int64) bool { return true }); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("the store has %q, error %v; want %q", got, err, want)
 	}
 }

@@ -166,7 +166,7 @@ func (t *Tier) checkRestored(ctx context.Context, log *storage.Log, epoch int32)
 		return nil
 	}
 	of := SegmentName{Topic: log.Topic(), TopicID: log.TopicID()}
-	for _, err := range t.o.Store.List(ctx, of.TopicFolder()) {
+	for _, err := range segmentObjects(ctx, t.o.Store, of.TopicFolder()) {
 		return err
 	}
 	return fmt.Errorf("the store has nothing of topic %s: mount it, or correct ottla.remote.url; "+

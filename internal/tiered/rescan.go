@@ -29,7 +29,7 @@ func (t *Tier) recordStored(ctx context.Context, log *storage.Log, w writer, res
 	})
 	var unsettled []SegmentName
 	sizes := map[string]int64{}
-	for o, err := range t.o.Store.List(ctx, w.name.Folder()) {
+	for o, err := range segmentObjects(ctx, t.o.Store, w.name.Folder()) {
 		if err != nil {
 			return err
 		}

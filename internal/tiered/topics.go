@@ -32,7 +32,7 @@ type StoredTopic struct {
 func StoredTopics(ctx context.Context, store objstore.Store) (topics []StoredTopic, err error) {
 	tallies := map[string]*topicTally{}      // by topic folder
 	settings := map[string]objstore.Object{} // by partition folder
-	for o, err := range store.List(ctx, "") {
+	for o, err := range segmentObjects(ctx, store, "") {
 		if err != nil {
 			return nil, err
 		}
