@@ -10,9 +10,9 @@ var icebergKeys = []Key{
 	{Name: "ottla.memory.tables.bytes", Type: Long, Default: to("0"), Rule: atLeast(0), State: Honoured,
 		Doc: "Memory for writing Iceberg tables on each broker, in bytes; 0 is 256 MB, or 1/8 of ottla.memory.limit if that is less."},
 	{Name: "ottla.table.catalog.oauth2.client.id", Type: String, Default: to(""), State: Honoured,
-		Doc: "Client id with which brokers get OAuth2 tokens for the external catalog."},
+		Doc: "Client id with which brokers get OAuth2 tokens for the external catalog; empty if that takes only a secret."},
 	{Name: "ottla.table.catalog.oauth2.client.secret", Type: Password, Default: to(""), State: Honoured,
-		Doc: "Secret of ottla.table.catalog.oauth2.client.id."},
+		Doc: "Secret with which brokers get OAuth2 tokens for the external catalog."},
 	{Name: "ottla.table.catalog.oauth2.scope", Type: String, Default: to("catalog"), State: Honoured,
 		Doc: "Scope of the OAuth2 tokens for the external catalog."},
 	{Name: "ottla.table.catalog.oauth2.token.url", Type: String, Default: to(""), State: Honoured,
@@ -32,6 +32,8 @@ var icebergKeys = []Key{
 			"With less than twice as much, their old snapshots are deleted. A table that would take this space pauses."},
 	{Name: "ottla.table.namespace", Type: String, Default: to("ottla"), State: Honoured,
 		Doc: "Namespace of new tables in their catalog."},
+	{Name: "ottla.table.reader.endpoint", Type: String, Default: to("store"), State: Honoured,
+		Doc: "URL of the S3 endpoint that the built-in catalog gives to readers; store is the brokers' own. If empty, readers use their own settings."},
 	{Name: "ottla.table.store.url", Type: String, Default: to(""), State: Honoured,
 		Doc: "Object store for new tables: s3://bucket/prefix, with the parameters of ottla.remote.url, or file:///directory if all brokers share it. " +
 			"If empty, tables go to ottla-tables in the store of tiered storage or, on a single node, to a directory beside the first log directory."},
@@ -47,7 +49,7 @@ func (c *Config) checkIceberg(need demand) {
 		need(!has(key) || isPlainHTTPURL(c.String(catalog+key)), catalog+key, "this must be an http or https URL without a password or a query")
 	}
 	var methods int
-	for _, key := range []string{"token", "oauth2.client.id", "sigv4.region"} {
+	for _, key := range []string{"token", "oauth2.client.secret", "sigv4.region"} {
 		if has(key) {
 			methods++
 			need(has("url"), catalog+key, "an external catalog also needs "+catalog+"url")
@@ -55,7 +57,9 @@ func (c *Config) checkIceberg(need demand) {
 		}
 	}
 	need(!has("warehouse") || has("url"), catalog+"warehouse", "an external catalog also needs "+catalog+"url")
-	need(has("oauth2.client.id") == has("oauth2.client.secret"), catalog+"oauth2.client.id", "OAuth2 needs both a client id and "+catalog+"oauth2.client.secret")
+	need(!has("oauth2.client.id") || has("oauth2.client.secret"), catalog+"oauth2.client.id", "OAuth2 also needs "+catalog+"oauth2.client.secret")
+	reader := c.String("ottla.table.reader.endpoint")
+	need(reader == "" || reader == "store" || isPlainHTTPURL(reader), "ottla.table.reader.endpoint", "this must be store, empty, or an http or https URL without a password or a query")
 }
 
 func isPlainHTTPURL(text string) bool {

@@ -31,7 +31,7 @@ func newAuthenticator(c RESTConfig) authenticator {
 	switch {
 	case c.SigV4Region != "":
 		return &sigV4{region: c.SigV4Region, service: c.SigV4Service}
-	case c.ClientID != "":
+	case c.ClientSecret != "": // An empty id is not sent: Snowflake Horizon refuses any.
 		return &clientCredentials{http: c.HTTP, grant: clientcredentials.Config{
 			ClientID: c.ClientID, ClientSecret: c.ClientSecret, TokenURL: c.TokenURL, Scopes: strings.Fields(c.Scope),
 			AuthStyle: oauth2.AuthStyleInParams, // as in Iceberg's own clients

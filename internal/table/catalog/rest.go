@@ -23,7 +23,8 @@ const (
 	statusTokenExpired = 419
 )
 
-// RESTConfig describes an external catalog. At most one of Token, ClientID and SigV4Region is set.
+// RESTConfig describes an external catalog. At most one of Token, ClientSecret and SigV4Region is
+// set.
 type RESTConfig struct {
 	URL       string       // without /v1
 	Warehouse string       // optional

@@ -101,11 +101,11 @@ func TestWrongWarehouseIsNoMissingTable(t *testing.T) {
 func TestOAuth2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		issued, valid, secret := 0, "", "hunter2"
-		table := connect(RESTConfig{ClientID: "id", ClientSecret: secret, Scope: "catalog"}, func(w http.ResponseWriter, r *http.Request) {
+		table := connect(RESTConfig{ClientSecret: secret, Scope: "catalog"}, func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case r.URL.Path != "/v1/oauth/tokens" && r.Header.Get("Authorization") == "Bearer "+valid:
 				respondTable(w)
-			case r.FormValue("client_secret") == secret && r.FormValue("scope") == "catalog":
+			case r.FormValue("client_secret") == secret && r.FormValue("scope") == "catalog" && !r.Form.Has("client_id"):
 				issued++
 				valid = fmt.Sprint("token", issued)
 				respond(w, 200, object{"access_token": valid, "token_type": "bearer", "expires_in": 3600})
