@@ -27,6 +27,35 @@ type plan struct {
 
 func (p *plan) Type() typed.Type { return p.typ }
 
+// Declaration implements [typed.Declarer].
+func (p *plan) Declaration() typed.Declaration { return p.declare(&encoder{budget: baseBudget}) }
+
+func (p *plan) declare(e *encoder) (d typed.Declaration) {
+	switch t := p.node; {
+	case p.asJSON:
+	case t.kind == kindUnion && len(p.parts) == 1:
+		d = p.parts[0].declare(e)
+	case t.kind == kindRecord:
+		d.Fields = map[string]typed.Declaration{}
+		for i, f := range t.fields {
+			declared := p.parts[i].declare(e)
+			declared.HasDefault, e.out = f.defaultValue != nil, nil
+			if declared.HasDefault && e.value(f.typ, f.defaultValue, defaultForm, 0) == nil {
+				// On its own, a value of bytes would have no length before it.
+				alone := plan{node: &node{kind: kindRecord, fields: t.fields[i : i+1]}, parts: p.parts[i : i+1]}
+				if v, err := alone.Decode(e.out, new(typed.Arena)); err == nil {
+					declared.Default = v.Items[0]
+				}
+			}
+			d.Fields[f.name] = declared
+		}
+	default:
+		d.Logical, _ = t.source.Text("connect.name")
+	}
+	d.Optional = p.null < len(p.node.branches)
+	return d
+}
+
 var typedKinds = map[kind]typed.Kind{
 	kindNull: typed.String, kindBoolean: typed.Bool, kindInt: typed.Int, kindLong: typed.Long,
 	kindFloat: typed.Float, kindDouble: typed.Double, kindBytes: typed.Binary, kindString: typed.String,

@@ -47,6 +47,18 @@ type Decoder interface {
 	Decode(payload []byte, a *Arena) (Value, error)
 }
 
+// A Declaration is what a schema says of a value, beside its type.
+type Declaration struct {
+	Logical    string // Kafka Connect's name of the type, such as io.debezium.time.Date
+	Optional   bool
+	HasDefault bool                   // other than null
+	Default    Value                  // null if it does not decode
+	Fields     map[string]Declaration // of a struct
+}
+
+// A Declarer is a [Decoder] whose format has defaults.
+type Declarer interface{ Declaration() Declaration }
+
 // A Compiler makes decoders. The parsed schemas of all three formats are compilers.
 type Compiler interface {
 	// Compile returns a decoder for all payloads that have the same type as
