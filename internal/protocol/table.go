@@ -22,6 +22,9 @@ const (
 	TableCanal     TableMode = "canal"      // records are Canal's flat JSON
 )
 
+// FollowsDatabase reports whether the table's source is a database, and not its topic.
+func (m TableMode) FollowsDatabase() bool { return m == TableDebezium || m == TableCanal }
+
 // TableValues says how a table decodes values. By default a value is decoded if it has a schema id
 // or Kafka Connect's schema, and otherwise stays bytes.
 type TableValues string
@@ -32,8 +35,8 @@ const (
 	BytesValues TableValues = "bytes" // no value is decoded
 )
 
-// A TableSpec is what a user chooses about a table. Only IntervalMs, Upkeep, RetentionMs and
-// HistoryMs can change.
+// A TableSpec is what a user chooses about a table. Only IntervalMs, Upkeep, RetentionMs,
+// HistoryMs and ConnectorChecked can change.
 type TableSpec struct {
 	Name  string    `json:"name"` // in the catalog; unique in the cluster
 	Topic string    `json:"topic"`
@@ -51,6 +54,8 @@ type TableSpec struct {
 	// RetentionMs is how long an append table keeps a row, by its timestamp; 0 is for ever.
 	RetentionMs int64 `json:"retentionMs,omitempty" own:"added"`
 	HistoryMs   int64 `json:"historyMs,omitempty" own:"added"` // see History; 0 is the default
+	// ConnectorChecked is a user's word that Debezium has the [DebeziumSettings].
+	ConnectorChecked bool `json:"connectorChecked,omitempty" own:"added"`
 }
 
 // History returns how long upkeep keeps a snapshot after it was replaced.
@@ -173,7 +178,7 @@ const (
 	TableNoSpace           TableCause = "no_space"           // the rest of the disk is left to the logs
 	TableTopicDeleted      TableCause = "topic_deleted"      // and perhaps created again
 	TableForeign           TableCause = "foreign"            // the catalog's table is another, or was dropped
-	TableUnsupported       TableCause = "unsupported"        // another engine's change, such as delete files
+	TableUnsupported       TableCause = "unsupported"        // another engine's change, such as equality deletes
 )
 
 // A TableRemedy is what a user accepts in order to resume a table. It is the name of a flag of
@@ -253,6 +258,10 @@ type TablePreview struct {
 	Columns  []TableColumn `json:"columns,omitempty"`
 	Rows     [][]string    `json:"rows,omitempty"`     // a few, with a shortened text for each column
 	Warnings []string      `json:"warnings,omitempty"` // in sentences
+	// Doubts are why the records would make the table inexact, in sentences.
+	Doubts []string `json:"doubts,omitempty"`
+	// HasSnapshot says that the topic has one of Debezium's from its first row on.
+	HasSnapshot bool `json:"hasSnapshot,omitempty"`
 }
 
 // A TableColumn is a top-level column of a table.
@@ -339,8 +348,12 @@ type TableStatus struct {
 	RewriteMs, RewriteBytes int64 `own:"added"`
 	// Columns are sent only for a table that the request names, to a client that may read it.
 	Columns []TableColumn `own:"added"`
-	// Warnings are sentences about settings that the table's connector lacks.
+	// Warnings are sentences about settings that the table's connector lacks. Inexact says that
+	// the table may therefore differ from its source.
 	Warnings []string `own:"added"`
+	Inexact  bool     `own:"added"`
+	// Upkeep is why the retention or another part of the upkeep does not succeed, like Problem.
+	Upkeep string `own:"added"`
 }
 
 // WhyBehind returns sentences with the cause and the remedies if rewriting keeps the table from its

@@ -1,6 +1,20 @@
 package protocol
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// DebeziumSettings are those that an equal table needs, and that its records need not show.
+var DebeziumSettings = []struct{ Setting, Otherwise string }{
+	{"skipped.operations=none", "truncated rows stay"},
+	{"value.converter.replace.null.with.default=false", "NULL becomes its column's default"},
+	{"REPLICA IDENTITY FULL in PostgreSQL", "migrations that change values go unnoticed"},
+}
+
+// NeedsConnectorCheck reports whether the table's source may lack one of the [DebeziumSettings].
+func (s TableSpec) NeedsConnectorCheck() bool { return s.Mode == TableDebezium && !s.ConnectorChecked }
 
 // Advice returns what a user can do about the table's pause, its rebuild or its inexact rows, in
 // sentences; empty if there is nothing to do.
@@ -15,7 +29,27 @@ func (t *Table) Advice() string {
 	case !t.Compacted.IsZero():
 		return fmt.Sprintf("Compaction has removed records before the table had them, first among offsets %d to %d of partition %d. The table lacks their rows.",
 			t.Compacted.From, t.Compacted.To-1, t.Compacted.Partition)
-	case t.IsInexact():
+	}
+	return strings.TrimSpace(t.connectorAdvice() + " " + t.acceptedAdvice())
+}
+
+func (t *Table) connectorAdvice() string {
+	if !t.Spec.NeedsConnectorCheck() {
+		return ""
+	}
+	var settings []string
+	for _, s := range DebeziumSettings {
+		settings = append(settings, s.Setting)
+	}
+	return "The table is inexact unless its source has these settings: " + strings.Join(settings, ", ") + ". " +
+		t.command("update", "--connector-checked") + " confirms them. If you add one, also rebuild the table."
+}
+
+func (t *Table) acceptedAdvice() string {
+	switch {
+	case slices.Contains(t.Accepted, GapBeforeTable):
+		return "The topic had deleted records when the table was created, so the table may lack rows. " + t.equalAdvice()
+	case slices.ContainsFunc(t.Accepted, TablePause.Lossy):
 		return "A record was skipped or a difference accepted, so the table may differ from its source. " + t.equalAdvice()
 	}
 	return ""

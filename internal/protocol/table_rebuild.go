@@ -25,11 +25,16 @@ func (p TablePause) Lossy() bool {
 	return p.Cause == TableGap || p.Cause == TableMissedTombstones || p.Cause == TableDiverged || p.Cause == TableBadRecord
 }
 
+// GapBeforeTable is the accepted pause of a table whose topic had deleted changes when it began.
+var GapBeforeTable = TablePause{Cause: TableGap, Evidence: "creation"}
+
 // IsInexact reports whether the rows that readers see may differ from the source, because a user
-// has skipped or accepted something, or compaction has passed an append table.
+// has skipped or accepted something or not checked the connector, or compaction has passed an
+// append table. [TableStatus.Inexact] has a further reason.
 func (t *Table) IsInexact() bool {
+	accepted := t.Accepted
 	if t.IsRebuilding() {
-		return slices.ContainsFunc(t.Rebuild.Accepted, TablePause.Lossy)
+		accepted = t.Rebuild.Accepted
 	}
-	return !t.Compacted.IsZero() || slices.ContainsFunc(t.Accepted, TablePause.Lossy)
+	return !t.Compacted.IsZero() || t.Spec.NeedsConnectorCheck() || slices.ContainsFunc(accepted, TablePause.Lossy)
 }
