@@ -113,11 +113,14 @@ func (t *turn) createTable(asked *protocol.Table) (*protocol.Table, error) {
 	// Versions start at the time, so that a remedy for a deleted table fits no successor.
 	now := t.now.UnixMilli()
 	table := protocol.Table{ID: asked.ID, TopicID: asked.TopicID, Spec: asked.Spec, Placement: asked.Placement, CreatedMs: now, Level: protocol.OttlaVersion3, Version: now}
+	if table.Accepted = asked.Accepted; img.AtLatestLevel() {
+		table.Level = protocol.OttlaVersion4
+	}
 	return t.admitTable(table)
 }
 
 func checkTableSpec(s protocol.TableSpec) error {
-	isCDC := s.Mode == protocol.TableDebezium || s.Mode == protocol.TableCanal
+	isCDC := s.Mode.FollowsDatabase()
 	switch {
 	case !tableName.MatchString(s.Name):
 		return refuse(kerr.InvalidRequest, "The name of a table has 1 to 200 lower-case letters, digits and underscores, unlike %.250q.", s.Name)
@@ -146,6 +149,8 @@ func checkTableOptions(s protocol.TableSpec) error {
 		return refuse(kerr.InvalidRequest, "A subject says what the values of a table are. Set only one of the two.")
 	case s.Values != "" && s.Mode != protocol.TableAppend && s.Mode != protocol.TableLastValue:
 		return refuse(kerr.InvalidRequest, "The mode %s says what the values of a table are.", s.Mode)
+	case s.ConnectorChecked && s.Mode != protocol.TableDebezium:
+		return refuse(kerr.InvalidRequest, "Only a table of mode debezium has a connector to check.")
 	case s.RetentionMs != 0 && s.Mode != protocol.TableAppend:
 		return refuse(kerr.InvalidRequest, "Only an append table has a retention. One of mode %s keeps a row until its key is deleted.", s.Mode)
 	case s.RetentionMs != 0 && (s.RetentionMs < dayMs || s.RetentionMs > maxTableRetentionMs):
@@ -165,9 +170,9 @@ func (t *turn) updateTable(table protocol.Table, spec protocol.TableSpec) (*prot
 	if table.Spec == spec {
 		return &table, nil
 	}
-	table.Spec.RetentionMs, table.Spec.HistoryMs = spec.RetentionMs, spec.HistoryMs
+	table.Spec.RetentionMs, table.Spec.HistoryMs, table.Spec.ConnectorChecked = spec.RetentionMs, spec.HistoryMs, spec.ConnectorChecked
 	if table.Spec.IntervalMs, table.Spec.Upkeep = spec.IntervalMs, spec.Upkeep; table.Spec != spec {
-		return nil, refuse(kerr.InvalidRequest, "Only the interval, upkeep, retention and history of table %s can change. Delete it, or create one with another name.", spec.Name)
+		return nil, refuse(kerr.InvalidRequest, "Only the interval, upkeep, retention and history of table %s can change, and whether its connector is checked. Delete it, or create one with another name.", spec.Name)
 	}
 	table.Version++
 	return t.setTable(table)
