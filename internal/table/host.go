@@ -47,6 +47,14 @@ type Bounds struct {
 	Err        error // why they are not known
 }
 
+// Deleted returns the number of offsets that the partitions have deleted from their starts.
+func Deleted(bounds []Bounds) (offsets int64) {
+	for _, b := range bounds {
+		offsets += b.Start
+	}
+	return offsets
+}
+
 // A Position is where a reader continues.
 type Position struct {
 	Partition int32
@@ -100,14 +108,15 @@ func (e *DivergedError) Error() string {
 	return fmt.Sprintf("the log was truncated to offset %d", e.End)
 }
 
-// ErrNoSchema is wrapped by the error for a schema that the registry certainly lacks, or that does
-// not parse.
+// ErrNoSchema is wrapped by the error for a schema that the registry certainly lacks, that does not
+// parse, or that is not the topic's.
 var ErrNoSchema = errors.New("no usable schema")
 
 // Schemas is the schema registry. Errors other than [ErrNoSchema] mean that it is unavailable.
 type Schemas interface {
 	// Schema returns the schema that a record names. subject, such as orders-value, chooses among
-	// contexts that have the id.
+	// contexts that have the id. It or another subject of its topic must have or reference the
+	// schema, unless the id is a GUID: many values begin like a number by chance.
 	Schema(ctx context.Context, id schema.ID, subject string) (schema.Schema, error)
 	// Latest returns a subject's latest version, and its format.
 	Latest(ctx context.Context, subject string) (schema.Schema, schema.Type, error)
@@ -160,7 +169,7 @@ type Space struct {
 	Short bool // old snapshots are to go
 }
 
-// Credentials authenticate a broker to an external catalog. At most one of Token, ClientID and
+// Credentials authenticate a broker to an external catalog. At most one of Token, ClientSecret and
 // SigV4Region is set.
 type Credentials struct {
 	Token string // a fixed bearer token

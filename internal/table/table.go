@@ -62,7 +62,11 @@ type Engine interface {
 	Preview(ctx context.Context, t *Definition) protocol.TablePreview
 	// Admit creates a new table in its external catalog, if it has one. With dryRun it only checks
 	// the access and the name. After an error other than [ErrNotAdmitted], the writer tries again.
-	Admit(ctx context.Context, t *Definition, dryRun bool) error
+	// The warnings are sentences about what the catalog cannot do.
+	Admit(ctx context.Context, t *Definition, dryRun bool) (warnings []string, err error)
+	// AdmitRebuild finds out whether a table's catalog allows a rebuild, and changes no rows. If it
+	// does not, the error wraps [ErrNotAdmitted].
+	AdmitRebuild(ctx context.Context, t *Definition) error
 	// Catalog returns the read-only REST catalog, whose paths begin with /v1/. It is called once.
 	// visible returns the tables of the built-in catalog that the sender of a request may read,
 	// whichever broker writes them. Each has a pointer. It needs the request's context.

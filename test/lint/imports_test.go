@@ -52,7 +52,7 @@ var mayImport = map[string]string{
 	"broker/report": "broker/lifecycle controller/balancer controller/client metadata host/logdirs host/view " +
 		"observe/latency protocol replica replica/state storage transport",
 	"broker/symptoms":    "metadata host/logdirs host/view protocol replica storage storage/iosched transport",
-	"broker/tablehost":   "auth errcode broker/hosting capacity controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
+	"broker/tablehost":   "auth errcode broker/hosting capacity config controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
 	"cli": "observe/history observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
@@ -152,7 +152,7 @@ var mayImport = map[string]string{
 	"table/state":           "protocol table",
 	"table/writer":          "objstore protocol record schema schema/typed table table/catalog table/change table/datafile table/format table/merge table/rows table/sample table/state table/upkeep",
 	"table/sample":          "protocol record schema schema/typed schema/typedjson table table/rows",
-	"table/upkeep":          "objstore table/datafile table/format",
+	"table/upkeep":          "objstore schema/typed table/datafile table/format",
 	"tiered":                "objstore protocol/records record replica/state storage storage/compaction storage/integrity storage/leaderepoch storage/producerstate storage/segment tiered/state",
 	"tiered/state":          "",
 	"transport":             "auth auth/sasl observe/latency observe/usage protocol",

@@ -57,7 +57,12 @@ func (*TableEngine) Preview(context.Context, *table.Definition) protocol.TablePr
 var tableColumns = []protocol.TableColumn{{Name: "_offset", Type: "long"}, {Name: "<b>page</b>", Type: "string"}}
 
 // Admit implements [table.Engine].
-func (*TableEngine) Admit(context.Context, *table.Definition, bool) error { return nil }
+func (*TableEngine) Admit(context.Context, *table.Definition, bool) ([]string, error) {
+	return nil, nil
+}
+
+// AdmitRebuild implements [table.Engine].
+func (*TableEngine) AdmitRebuild(context.Context, *table.Definition) error { return nil }
 
 // Catalog implements [table.Engine].
 func (*TableEngine) Catalog(visible func(*http.Request) []*table.Definition) http.Handler {

@@ -28,15 +28,10 @@ func (s *Service) Alter(ctx context.Context, req *protocol.AlterTableRequest) (r
 		err = errcode.New(kerr.InvalidRequest, "There is no operation %.50q on tables.", req.Op)
 	}
 	if err == nil && req.Op == protocol.CreateTable {
-		resp.Preview, err = s.prepare(ctx, *change, req.Preview)
+		resp.Preview, err = s.prepare(ctx, change, req.Preview)
 	}
 	if err != nil {
 		return resp, err
-	}
-	if req.Op == protocol.CreateTable && !req.ValidateOnly && change.Table.TopicID != "" {
-		if err := s.stores.mark(ctx, &change.Table.Placement); err != nil {
-			return resp, errcode.New(kerr.InvalidConfig, "The directory of ottla.table.store.url cannot be written: %v.", err)
-		}
 	}
 	resp.Table, err = s.controller.write(ctx, change, s.o.Controllers.Forward)
 	return resp, err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/schema"
@@ -168,6 +169,42 @@ func TestSchemas(t *testing.T) {
 		if _, format, err := host.Schemas.Latest(ctx, "t-value"); err != nil || format != schema.Avro {
 			t.Errorf("the latest schema: %v, %v", format, err)
 		}
+	})
+}
+
+func TestSchemaMustBeOfTheTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 1, map[string]string{"ottla.schema.registry.listener": "n0:8081"}), t.Context()
+		c.createTopic(1, nil)
+		c.do(protocol.CreateTable, "t")
+		host, subjects := c.engines[0].Host(), []string{"t-eu-value", "shop.Order", "t-Refund", "part", "t-value"}
+		for i, subject := range subjects {
+			var references string
+			if subject == "t-value" {
+				references = `{"name":"r3","subject":"part","version":1}`
+			}
+			body := fmt.Sprintf(`{"schema":%q,"references":[%s]}`, fmt.Sprintf(`{"type":"record","name":"r%d","fields":[]}`, i), references)
+			resp, err := host.HTTP.Post("http://n0:8081/subjects/"+subject+"/versions", "application/json", strings.NewReader(body))
+			c.ok(err)
+			c.ok(resp.Body.Close())
+		}
+		expect := func(want string) {
+			var found []string
+			for i, subject := range subjects {
+				if _, err := host.Schemas.Schema(ctx, schema.ID{Number: int32(i + 1)}, "t-value"); !errors.Is(err, table.ErrNoSchema) {
+					c.ok(err)
+					found = append(found, subject)
+				}
+			}
+			if got := strings.Join(found, " "); got != want {
+				t.Errorf("the topic has the schemas of %s, want %s", got, want)
+			}
+		}
+		expect("t-Refund part t-value")
+		_, err := c.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "confluent.value.subject.name.strategy", Value: new(config.RecordNameStrategy)}}, "t")
+		c.ok(err)
+		c.settle()
+		expect("shop.Order t-Refund part t-value")
 	})
 }
 

@@ -1,8 +1,8 @@
 package tablehost
 
 import (
-	"cmp"
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -21,17 +21,25 @@ func (s *Service) rebuilding(ctx context.Context, req *protocol.AlterTableReques
 	}
 	img := s.o.View.Image()
 	t := img.Table(req.Spec.Name)
-	if t == nil || img.TableTopic(t) == nil || t.Spec.Mode != protocol.TableDebezium && t.Spec.Mode != protocol.TableCanal {
+	if t == nil || img.TableTopic(t) == nil || t.Spec.Mode == protocol.TableAppend { // The controller refuses it.
 		return change, nil
 	}
-	bounds, err := topicLog{&s.o}.Bounds(auth.AsNode(ctx), t)
+	if ctx = auth.AsNode(ctx); s.o.NewEngine != nil && !req.ValidateOnly {
+		switch err := s.engine().AdmitRebuild(ctx, t); {
+		case errors.Is(err, table.ErrNotAdmitted):
+			return change, errcode.New(kerr.InvalidConfig, "Table %s cannot be rebuilt: %s. Create a table with another --name instead.", t.Spec.Name, shorten(err.Error()))
+		case err != nil:
+			return change, errcode.New(kerr.BrokerNotAvailable, "The catalog of table %s could not be checked: %s. Try again.", t.Spec.Name, shorten(err.Error()))
+		}
+	}
+	if !t.Spec.Mode.FollowsDatabase() {
+		return change, nil
+	}
+	bounds, err := s.bounds(ctx, t)
 	for _, b := range bounds {
-		change.Rebuild.Offsets, err = append(change.Rebuild.Offsets, b.End), cmp.Or(err, b.Err)
+		change.Rebuild.Offsets = append(change.Rebuild.Offsets, b.End)
 	}
-	if err != nil {
-		return change, errcode.New(kerr.LeaderNotAvailable, "The end of topic %s is not known: %v. Try again.", t.Spec.Topic, err)
-	}
-	return change, nil
+	return change, err
 }
 
 func (c controller) EndRebuild(ctx context.Context, t *table.Definition) error {

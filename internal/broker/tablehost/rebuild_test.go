@@ -18,7 +18,7 @@ func TestTableIsInexactUntilRebuilt(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.createTopic(1, nil)
 		s := spec("t")
-		s.Mode = protocol.TableDebezium
+		s.Mode, s.ConnectorChecked = protocol.TableDebezium, true
 		c.ok(c.alter("admin", protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: s}))
 		appended := spec("t_append")
 		appended.Mode = protocol.TableAppend

@@ -4,8 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"ottla/internal/config"
+	"ottla/internal/host/view"
+	"ottla/internal/metadata"
 	"ottla/internal/schema"
 	"ottla/internal/schema/budget"
 	"ottla/internal/schema/registry"
@@ -17,7 +22,10 @@ import (
 const registryTimeout = 10 * time.Second
 
 // schemas implements [table.Schemas].
-type schemas struct{ registry *registry.Registry }
+type schemas struct {
+	registry *registry.Registry
+	view     *view.View
+}
 
 func (r schemas) Schema(ctx context.Context, id schema.ID, subject string) (schema.Schema, error) {
 	parsed, _, err := r.parse(ctx, func(s *state.State) (*state.Version, error) {
@@ -30,9 +38,30 @@ func (r schemas) Schema(ctx context.Context, id schema.ID, subject string) (sche
 		if len(versions) == 0 {
 			return nil, fmt.Errorf("schema %v is not in the registry", id)
 		}
+		if id.Number > 0 && !r.belongs(s, versions, subject) {
+			return nil, fmt.Errorf("no subject of the topic has or references it; if it is meant, register it under %s", subject)
+		}
 		return versions[0], nil
 	})
 	return parsed, err
+}
+
+// belongs reports whether a subject of the same topic as own has or references one of versions. If
+// the topic's settings name its subjects after their records, any subject without a topic counts.
+func (r schemas) belongs(s *state.State, versions []*state.Version, own string) bool {
+	_, own = schema.SplitSubject(own)
+	topic, subjects := schema.SubjectTopic(own), s.Dependents(versions)
+	for _, v := range versions {
+		subjects = append(subjects, v.Subject)
+	}
+	settings := r.view.Config().Topic(r.view.Image().Config(metadata.TopicResource(topic)))
+	byRecord := settings.String("confluent.value.subject.name.strategy") == config.RecordNameStrategy ||
+		settings.String("confluent.key.subject.name.strategy") == config.RecordNameStrategy
+	return slices.ContainsFunc(subjects, func(subject string) bool {
+		_, name := schema.SplitSubject(subject)
+		prefix, _, isOfRecord := schema.SplitRecordSubject(name)
+		return schema.SubjectTopic(name) == topic || isOfRecord && prefix == topic || byRecord && !strings.Contains(name, "-")
+	})
 }
 
 func (r schemas) Latest(ctx context.Context, subject string) (schema.Schema, schema.Type, error) {

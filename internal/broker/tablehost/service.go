@@ -92,7 +92,7 @@ func (s *Service) host() table.Host {
 		Log: topicLog{&s.o}, Controller: s.controller, Stores: s.stores, HTTP: s.http, Logger: s.o.Logger,
 	}
 	if s.o.Schemas != nil {
-		h.Schemas = schemas{s.o.Schemas}
+		h.Schemas = schemas{s.o.Schemas, v}
 	}
 	return h
 }
@@ -170,8 +170,10 @@ func (s *Service) Describe(ctx context.Context, req *protocol.DescribeTablesRequ
 		if req.Name == "" {
 			d.Status.Columns = nil
 		}
-		if d.Status.Problem != "" && s.authorize(auth.Quietly(ctx), img, t, auth.Read, auth.AlterConfigs) != nil {
-			d.Status.Problem = withheld // a store's error can name the broker's credentials
+		for _, problem := range []*string{&d.Status.Problem, &d.Status.Upkeep} {
+			if *problem != "" && s.authorize(auth.Quietly(ctx), img, t, auth.Read, auth.AlterConfigs) != nil {
+				*problem = withheld // a store's error can name the broker's credentials
+			}
 		}
 		resp.Tables = append(resp.Tables, d)
 	}
@@ -220,7 +222,7 @@ func (s *Service) describe(img *metadata.Image, t *table.Definition) protocol.De
 		d.Status.Problem = noEngine
 	} else if status, ok := s.engine().Status(t.ID); ok {
 		d.Status = status
-		d.Status.Problem = shorten(status.Problem)
+		d.Status.Problem, d.Status.Upkeep = shorten(status.Problem), shorten(status.Upkeep)
 	}
 	return d
 }

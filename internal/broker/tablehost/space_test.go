@@ -15,7 +15,7 @@ func TestSpaceIsLeftToTheLogs(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.createTopic(1, nil)
 		d := c.do(protocol.CreateTable, "t")
-		if d.Level != protocol.OttlaVersion3 {
+		if d.Level != protocol.OttlaVersion4 {
 			t.Errorf("a new table has the level %d", d.Level)
 		}
 		c.disks[0].SetCapacity(disk)

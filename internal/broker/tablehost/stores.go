@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -104,13 +105,24 @@ func (s *stores) open(p *protocol.TablePlacement) (objstore.Store, error) {
 	}
 	store, ok := s.opened.Load(p.Store)
 	if !ok {
-		fresh, err := objstore.Open(p.Store)
+		fresh, err := objstore.Open(inOneRequest(p.Store))
 		if err != nil {
 			return nil, err
 		}
 		store, _ = s.opened.LoadOrStore(p.Store, fresh)
 	}
 	return store.(objstore.Store), nil
+}
+
+// inOneRequest has an S3 store send each file whole, unless its URL says otherwise. The parts of a
+// killed broker's upload would stay in the bucket, and no listing shows them.
+func inOneRequest(store string) string {
+	u, err := url.Parse(store)
+	if err != nil || u.Scheme != "s3" || u.Query().Has("multipart") {
+		return store
+	}
+	u.RawQuery = strings.TrimPrefix(u.RawQuery+"&multipart=false", "&")
+	return u.String()
 }
 
 func (s *stores) Open(t *table.Definition, location string) (objstore.Store, string, error) {
@@ -163,15 +175,22 @@ func (s *stores) ReaderConfig(t *table.Definition) map[string]string {
 	if region := query.Get("region"); region != "" {
 		properties["s3.region"], properties["client.region"] = region, region // PyIceberg's name, and Java's
 	}
-	endpoint := query.Get("endpoint")
-	if !strings.Contains(endpoint, "://") {
-		endpoint = "https://" + endpoint
+	address := s.o.View.Static.String("ottla.table.reader.endpoint")
+	if address == "store" {
+		address = query.Get("endpoint")
 	}
-	if e, err := url.Parse(endpoint); err == nil && e.Host != "" {
-		properties["s3.endpoint"] = e.Scheme + "://" + e.Host
-		if query.Get("style") != "host" {
-			properties["s3.path-style-access"] = "true"
-		}
+	if !strings.Contains(address, "://") {
+		address = "https://" + address
+	}
+	endpoint, err := url.Parse(address)
+	if err != nil || endpoint.Host == "" || u.Scheme != "s3" {
+		return properties
+	}
+	properties["s3.endpoint"] = endpoint.Scheme + "://" + endpoint.Host
+	store, _ := s.open(&t.Placement) // The load of the table meets an error again.
+	if bucket, ok := store.(objstore.Addresser); ok {
+		byHost := bucket.HostStyle(endpoint)
+		properties["s3.force-virtual-addressing"], properties["s3.path-style-access"] = strconv.FormatBool(byHost), strconv.FormatBool(!byHost) // PyIceberg's, and Java's
 	}
 	return properties
 }

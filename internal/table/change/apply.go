@@ -1,7 +1,6 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,12 +49,10 @@ func (b *Batch) Apply(ctx context.Context, dir datafile.Dir, files []datafile.Fi
 		return Result{}, err
 	}
 	state.Order, err = v.finish()
-	if b.options.Partitions > 1 && b.set != nil { // Otherwise offsets have ordered all changes.
-		var movesErr, reusesErr error
-		state.Moves, movesErr = b.moves.waiting()
-		state.Reuses, reusesErr = b.moves.reuses.kept()
-		err = cmp.Or(err, movesErr, reusesErr)
+	if slices.ContainsFunc(state.Moves, func(m Move) bool { return !m.Done }) {
+		err = fmt.Errorf("%w: %w", ErrDiffers, errMoved)
 	}
+	state.Moves = nil
 	if err != nil && !b.options.Inexact {
 		for _, f := range result.Added {
 			_ = dir.Delete(ctx, f.Location) // Otherwise it is removed as an orphan.

@@ -12,13 +12,13 @@
 //   - columns.go and migration.go follow the source's columns, and rewrite older rows;
 //   - order.go orders the changes of a key, and a truncation, across partitions;
 //   - check.go compares the old row of a change with the table's;
-//   - repeat.go drops the repeated changes that a rebuild has superseded, which past.go finds.
+//   - repeat.go drops the repeated changes that a rebuild has superseded.
 //
+// Add no rule to these: a new doubt pauses the table, and a rebuild is the remedy.
 // docs/reference/table-changes.md has the rules as users see them.
 package change
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,19 +51,19 @@ type Table struct {
 // Options are the circumstances of a Batch.
 type Options struct {
 	// Partitions is the topic's number of them. Several should be read in about the order of their
-	// records' timestamps. For [Canal] they must, since its changed keys cross partitions.
+	// records' timestamps.
 	Partitions int
 	// Inexact says that a user has accepted a difference from the source. There is no [ErrDiffers]
 	// then.
 	Inexact bool
 	// Rebuilding says that the table is to have only the rows of a new snapshot, and later changes.
 	Rebuilding bool
-	// Topic may be nil for a table that was never rebuilt.
-	Topic *Topic
+	// Past is set while a table of [Debezium] is being rebuilt.
+	Past *Past
 }
 
 // State is what one Batch passes to the next. The caller commits it with the offsets, as JSON. It
-// is zero for a new table. An older table may lack the fields after Reuses.
+// is zero for a new table. An older table may lack the fields after Moves.
 type State struct {
 	// Key has the field ids of the key's columns, from the first change on. They are optional
 	// columns, so they are not Iceberg's identifier fields.
@@ -74,26 +74,22 @@ type State struct {
 	ClearedMs int64 `json:"clearedMs,omitempty"`
 	// Columns are those that the source table has or had.
 	Columns []Column `json:"columns,omitempty"`
-	// Moves are the recent changes of keys whose old rows may yet be read.
+	// Moves are only read: see [Move].
 	Moves []Move `json:"moves,omitempty"`
-	// Reuses are the last keys that got a new row after a Move.
-	Reuses []Reuse `json:"reuses,omitempty"`
 
 	// Merged says that Debezium has sent the changes of several source tables.
 	Merged bool `json:"merged,omitempty"`
 	// Newest is the latest moment of a row, and Altered that of a change of the columns.
 	Newest  Moment `json:"newest,omitzero"`
 	Altered Moment `json:"altered,omitzero"`
-	// Empty says that the source table was truncated, and has got no row since.
-	Empty bool `json:"empty,omitempty"`
 	// OldRows says whether Debezium's last update had the complete old row; "" before the first.
-	OldRows  OldRows        `json:"oldRows,omitempty"`
-	Marks    map[int32]Mark `json:"marks,omitempty"` // by partition
-	Order    Order          `json:"order,omitzero"`
-	Snapshot Snapshot       `json:"snapshot,omitzero"`
-	// Skipped has the hashes of the last changes that a user has skipped, or that were excused.
-	Skipped    []uint64   `json:"skippedHashes,omitempty"`
-	Superseded Superseded `json:"superseded,omitzero"`
+	// LackedOldRow says that an earlier one had none.
+	OldRows      OldRows        `json:"oldRows,omitempty"`
+	LackedOldRow bool           `json:"lackedOldRow,omitempty"`
+	Marks        map[int32]Mark `json:"marks,omitempty"` // by partition
+	Order        Order          `json:"order,omitzero"`
+	Snapshot     Snapshot       `json:"snapshot,omitzero"`
+	Superseded   Superseded     `json:"superseded,omitzero"`
 }
 
 // NewSchema returns the schema of a new current-state table, and its highest field id.
@@ -115,9 +111,7 @@ type Batch struct {
 	resolver  resolver
 	load      load
 	marks     map[int32]Mark
-	unmarked  bool // the table may have changes from a partition that has no Mark
-	moves     moves
-	past      past
+	unmarked  bool              // the table may have changes from a partition that has no Mark
 	plans     map[*layout]*plan // for table.Schema
 	settled   *layout           // has exactly the live columns of table.State
 	event     event
@@ -136,8 +130,8 @@ type plan struct {
 // NewBatch returns an empty Batch. The error wraps [ErrCannotApply].
 func NewBatch(format Format, table Table, o Options) (*Batch, error) {
 	b := &Batch{
-		format: format, options: o, table: table, plans: map[*layout]*plan{}, moves: newMoves(table.State),
-		marks: map[int32]Mark{}, resolver: newResolver(table.State.Order, o), unmarked: len(table.State.Key) > 0, past: past{topic: o.Topic},
+		format: format, options: o, table: table, plans: map[*layout]*plan{},
+		marks: map[int32]Mark{}, resolver: newResolver(table.State.Order, o), unmarked: len(table.State.Key) > 0,
 	}
 	maps.Copy(b.marks, table.State.Marks)
 	if _, err := merge.NewSet(table.Schema, table.State.Key); err != nil && len(table.State.Key) > 0 {
@@ -151,39 +145,29 @@ func (b *Batch) Bytes() int64 {
 	if b.set == nil {
 		return 0
 	}
-	return b.set.Bytes() + reuseBytes*int64(len(b.moves.reuses.all))
+	return b.set.Bytes()
 }
 
 // Add adds the changes of a record, and keeps no reference to it. The records of a partition must
 // come in the order of their offsets.
 //
 // An error is [ErrCommitFirst], or wraps [ErrCannotApply], [rows.ErrUnavailable] or one of
-// [Topic.Read]. The Batch then is as before the call, so the earlier records can still be applied.
+// [Past.Read]. The Batch then is as before the call, so the earlier records can still be applied.
 func (b *Batch) Add(ctx context.Context, r *rows.Record) error {
-	switch err := b.add(ctx, r, false); {
-	case !isLasting(err):
+	if err := b.survey(ctx); err != nil {
 		return err
-	case b.event.ifStored: // It does not fit the rebuilt table, so it is from before.
-		return nil
-	case b.repeatsSkipped(ctx, r):
-		return b.accept(ctx, r)
-	default:
-		return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
 	}
-}
-
-// Accept is [Batch.Add] for a record whose [ErrCannotApply] a user has accepted, also for when the
-// connector repeats it. After [ErrAltered] it is applied: older rows lack the new values, and later
-// records with the same columns are no error. Otherwise it is skipped.
-func (b *Batch) Accept(ctx context.Context, r *rows.Record) error {
-	err := b.accept(ctx, r)
-	if err == nil {
-		b.skip(ctx, r)
+	err := b.add(ctx, r, false)
+	if isLasting(err) {
+		return fmt.Errorf("%w at offset %d of partition %d: %w", ErrCannotApply, r.Offset, r.Partition, err)
 	}
 	return err
 }
 
-func (b *Batch) accept(ctx context.Context, r *rows.Record) error {
+// Accept is [Batch.Add] for a record whose [ErrCannotApply] a user has accepted. One that only puts
+// older rows in doubt is applied, and later records with the same columns are no error. Any other
+// is skipped.
+func (b *Batch) Accept(ctx context.Context, r *rows.Record) error {
 	if err := b.add(ctx, r, true); !isLasting(err) {
 		return err
 	}
@@ -192,40 +176,29 @@ func (b *Batch) accept(ctx context.Context, r *rows.Record) error {
 
 // isLasting reports whether an error of add is the record's fault.
 func isLasting(err error) bool {
-	_, unread := errors.AsType[readError](err)
-	return err != nil && !unread && !errors.Is(err, rows.ErrUnavailable) && !errors.Is(err, ErrCommitFirst)
+	return err != nil && !errors.Is(err, rows.ErrUnavailable) && !errors.Is(err, ErrCommitFirst)
 }
 
 func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
-	if err := b.survey(ctx); err != nil {
-		return err
-	}
 	e, previous := &b.event, b.marks[r.Partition]
 	e.reset(r, b.table, b.options)
 	decodeErr := b.format.decode(ctx, r, e)
-	superseded, err := b.superseded(ctx, r, e, previous)
-	if superseded { // Then it does not matter whether it could be applied.
-		b.marks[r.Partition], b.table.State.Superseded.Dropped = previous.noteDelete(r, e, true), true
+	if e.superseded(r, previous) { // Then it does not matter whether it could be applied.
+		b.marks[r.Partition] = previous.noteDelete(r, e, true)
 		return nil
 	}
-	if err := cmp.Or(err, decodeErr, e.checkTruncation()); err != nil {
-		return err
+	if decodeErr != nil {
+		return decodeErr
 	}
 	mark := b.mark(e).noteDelete(r, e, false)
-	if e.awaitsSnapshot() {
-		accepted, e.trust = true, distrusted
-	}
-	if e.ifStored {
-		e.trust = distrusted
-	}
 	settled := e.layout == b.settled && e.at.after(e.State.Altered)
 	if !settled && len(e.changes) > 0 && e.layout.columns != nil {
 		settled = e.compareColumns()
 	}
-	if e.altered != nil && !accepted && !e.State.Empty {
+	if e.altered != nil && !accepted {
 		return e.altered
 	}
-	if e.migrates && (b.set != nil || b.resolver.cleared || !b.migration.admits(e.steps)) {
+	if e.migrates && (b.set != nil || b.resolver.cleared || len(b.migration.steps) > 0) {
 		return ErrCommitFirst
 	}
 	p, err := b.project(e)
@@ -241,9 +214,7 @@ func (b *Batch) add(ctx context.Context, r *rows.Record, accepted bool) error {
 	if mark != previous {
 		b.marks[r.Partition] = mark
 	}
-	if b.collect(e, p); e.excused {
-		b.skip(ctx, r)
-	}
+	b.collect(e, p)
 	return nil
 }
 
@@ -260,7 +231,11 @@ func (b *Batch) project(e *event) (*plan, error) {
 		}
 	}
 	for i := range e.changes {
-		for _, row := range []*typed.Value{&e.changes[i].row, &e.changes[i].before} {
+		c := &e.changes[i]
+		for n, field := range c.keep {
+			c.keep[n] = p.Column(field)
+		}
+		for _, row := range []*typed.Value{&c.row, &c.before} {
 			projected, err := p.Apply(*row, &e.arena)
 			if err != nil {
 				return nil, err
@@ -277,7 +252,7 @@ func (b *Batch) project(e *event) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.set, set.Displaced = set, b.moves.displaced
+		b.set = set
 		if len(e.State.Key) == 0 {
 			e.State.Key = p.key
 		}
@@ -288,7 +263,7 @@ func (b *Batch) project(e *event) (*plan, error) {
 // adopt makes the table that of an event.
 func (b *Batch) adopt(e *event, p *plan) {
 	if e.migrates {
-		b.migration.add(b.table.Schema, e.steps)
+		b.migration = migration{b.table.Schema, e.steps}
 		clear(b.plans)
 	}
 	if p != nil {
@@ -299,7 +274,7 @@ func (b *Batch) adopt(e *event, p *plan) {
 			remember(b.plans, e.layout, p)
 		}
 		e.identifyColumns(p)
-		e.Schema, e.LastID, b.moves.plan, b.moves.sentMs = p.schema, p.lastID, p, e.sentMs
+		e.Schema, e.LastID = p.schema, p.lastID
 		if !e.layout.keyOnly && e.at.after(e.State.Newest) {
 			e.State.Newest = e.at
 		}
@@ -311,12 +286,11 @@ func (b *Batch) collect(e *event, p *plan) {
 	b.load.add(e)
 	starts := b.table.State.Snapshot.add(e)
 	if b.options.Rebuilding {
-		b.table.State.Superseded.add(e, b.marks[e.partition], starts)
+		b.table.State.Superseded.add(e, starts)
 	}
 	switch {
-	case e.truncates && e.altered == nil:
+	case e.truncates:
 		b.resolver.clear(b.set, Clearing{Stamp: e.stamp()})
-		b.table.State.Empty = b.options.Partitions == 1
 	case starts && b.options.Rebuilding:
 		first := e.stamp()
 		if s := b.table.State.Snapshot; s.Ms == e.at.Ms { // A broker may stamp its other rows earlier.
@@ -324,27 +298,14 @@ func (b *Batch) collect(e *event, p *plan) {
 		}
 		b.resolver.clear(b.set, Clearing{Stamp: first, Snapshot: true})
 	}
-	for n, c := range e.changes {
-		if c.op == opMove {
-			b.moves.add(b.set, c.row, e.changes[n-1].row)
-			continue
-		}
-		if !b.resolver.admitChange(b.set, e, &c, p) {
-			continue
-		}
-		switch c.op {
-		case opUpsert:
-			for i, field := range c.keep {
-				c.keep[i] = p.Column(field)
-			}
-			b.set.Upsert(c.row, c.keep)
-		case opInsert:
-			b.set.Insert(c.row)
-		case opDelete:
+	for _, c := range e.changes {
+		switch {
+		case !b.resolver.admitChange(b.set, e, &c, p):
+		case c.op == opDelete:
 			b.set.Delete(c.row)
+		default:
+			b.set.Upsert(c.row, c.keep)
 		}
-		b.table.State.Empty = b.table.State.Empty && c.op == opDelete
-		b.moves.changed(b.set, c.row, c.op)
 	}
 }
 

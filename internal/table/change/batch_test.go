@@ -12,6 +12,7 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/schema"
 	"ottla/internal/schema/avro"
+	"ottla/internal/schema/protobuf"
 	"ottla/internal/schema/typed"
 	"ottla/internal/table"
 	"ottla/internal/table/datafile"
@@ -29,9 +30,7 @@ type harness struct {
 	offset  int64
 	sentMs  int64
 	options Options
-	// records are the topic. Those below the offset deleted are gone.
-	records []rows.Record
-	deleted int64
+	records []rows.Record // the topic
 }
 
 func newHarness(t *testing.T, format Format) *harness {
@@ -40,25 +39,9 @@ func newHarness(t *testing.T, format Format) *harness {
 
 func newHarnessWith(t *testing.T, format Format, o Options) *harness {
 	h := &harness{t: t, format: format, options: o, dir: datafile.Dir{Location: "s3://b/t", Store: objstore.NewDirectory(vfs.NewMem(), "/store")}}
-	h.options.Topic = &Topic{Format: Debezium(decoder()), Read: h.read}
-	if c, ok := format.(*canal); ok {
-		h.options.Topic.Format = Canal(c.source)
-	}
 	h.table.Schema, h.table.LastID = NewSchema()
 	h.begin()
 	return h
-}
-
-func (h *harness) read(_ context.Context, partition int32, from, to int64, visit func(*rows.Record) error) (err error) {
-	if from < h.deleted {
-		err = visit(nil)
-	}
-	for _, r := range h.records {
-		if err == nil && r.Partition == partition && max(from, h.deleted) <= r.Offset && r.Offset < to {
-			err = visit(&r)
-		}
-	}
-	return err
 }
 
 // produce adds a record to the topic. An empty key or value is null.
@@ -129,6 +112,11 @@ func (h *harness) commit() {
 	h.t.Helper()
 	result, err := h.apply()
 	h.check(err)
+	h.adopt(result)
+}
+
+func (h *harness) adopt(result Result) {
+	h.t.Helper()
 	for _, f := range result.Removed {
 		h.files = slices.DeleteFunc(h.files, func(g datafile.File) bool { return g.Location == f.Location })
 	}
@@ -156,7 +144,7 @@ func (h *harness) expect(want ...string) {
 	}
 }
 
-// A registry has Avro schemas, with ids from 1.
+// A registry has schemas of Avro or Protobuf, with ids from 1.
 type registry struct {
 	table.Schemas
 	texts []string
@@ -166,7 +154,11 @@ func (r registry) Schema(_ context.Context, id schema.ID, _ string) (schema.Sche
 	if int(id.Number) > len(r.texts) {
 		return nil, errors.New("the registry is loading")
 	}
-	return avro.Parse(schema.Source{Text: r.texts[id.Number-1]})
+	source := schema.Source{Text: r.texts[id.Number-1]}
+	if strings.HasPrefix(source.Text, "syntax") {
+		return protobuf.Parse(source)
+	}
+	return avro.Parse(source)
 }
 
 func decoder(texts ...string) *rows.Decoder {
@@ -191,6 +183,23 @@ func TestLastValue(t *testing.T) {
 		t.Errorf("without the registry: %v", err)
 	}
 	h.expect("{_key: 0x61, _raw: null, n: 7, value: null}", `{_key: 0x63, _raw: null, n: null, value: "z"}`)
+}
+
+func TestNoRecordLosesItsBytes(t *testing.T) {
+	const message, day = `syntax = "proto3"; message M { int32 n = 1; }`, `{"type":"int","logicalType":"date"}`
+	declared, undeclared := framed(1, "\x00\x08\x07"), framed(1, "\x00\x08\x07\x10\x01")
+	h := newHarness(t, LastValue(decoder(message, day)))
+	h.add("a", undeclared)
+	h.add("b", declared)
+	h.add("c", framed(2, "\x80\x80\x80\x08"))
+	h.expect("{_key: 0x61, _raw: 0x00000000010008071001, n: 7, value: null}", "{_key: 0x62, _raw: null, n: 7, value: null}",
+		"{_key: 0x63, _raw: 0x000000000280808008, n: null, value: 9999-12-31}")
+
+	h = newHarness(t, Debezium(decoder(message)))
+	h.refuses(idKey(1), undeclared, "does not declare")
+	h.refuses(undeclared, declared, "does not declare")
+	h.add(idKey(1), declared)
+	h.expect("{n: 7, id: 1}")
 }
 
 func TestDamagedTable(t *testing.T) {

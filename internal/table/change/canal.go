@@ -35,7 +35,19 @@ type canalTable struct {
 	byName map[string]int
 }
 
-var errNotFlat = errors.New("the value is not Canal's flat JSON; set canal.mq.flatMessage=true")
+const onePartition = "let Canal write the table to a topic with one partition"
+
+var (
+	errNotFlat = errors.New("the value is not Canal's flat JSON; set canal.mq.flatMessage=true")
+	// Canal sends such an update only to the partition of the new key.
+	errMoved = errors.New("a row's primary key was changed, which has no order across partitions; " + onePartition)
+)
+
+// A Move is a change of a key in several partitions, which the [State] of an older table may have.
+// Unless it is Done, the row of the old key may still be unread.
+type Move struct {
+	Done bool `json:"d,omitempty"`
+}
 
 func (f *canal) decode(_ context.Context, r *rows.Record, e *event) error {
 	message, err := parseJSON(&f.parser, r.Value)
@@ -95,11 +107,10 @@ func (f *canal) table(message *fastjson.Value) (*canalTable, error) {
 }
 
 func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
-	data, op := message.GetArray("data"), opUpsert
+	data, kind, op := message.GetArray("data"), message.GetStringBytes("type"), opUpsert
 	var old []*fastjson.Value
-	switch kind := message.GetStringBytes("type"); string(kind) {
+	switch string(kind) {
 	case "INSERT":
-		op = opInsert
 	case "UPDATE":
 		old = message.GetArray("old")
 	case "DELETE":
@@ -115,7 +126,7 @@ func (t *canalTable) decodeRows(message *fastjson.Value, e *event) error {
 		if err := t.decodeColumns(row, after, &e.arena); err != nil {
 			return err
 		}
-		switch e.last().isNew = op == opInsert; {
+		switch e.last().isNew = string(kind) == "INSERT"; {
 		case op == opDelete:
 			copy(e.addBefore(), after)
 		case len(old) > 0:
@@ -137,14 +148,12 @@ func (t *canalTable) decodeOld(old, row *fastjson.Value, after []typed.Value, e 
 		copy(before, after)
 		return t.decodeColumns(old, before, &e.arena)
 	}
-	e.last().op, e.last().isNew = opInsert, true
-	before := e.add(opMove)
+	e.last().isNew = true
+	e.doubt(e.options.Partitions > 1, errMoved)
+	before := e.add(opDelete)
 	copy(before, after)
 	err := t.decodeColumns(old, before, &e.arena)
-	if e.options.Partitions == 1 { // Offsets order all changes.
-		e.last().op = opDelete
-		copy(e.addBefore(), before)
-	}
+	copy(e.addBefore(), before)
 	return err
 }
 

@@ -32,21 +32,19 @@ func canalDDL(message *fastjson.Value, e *event, ours bool) error {
 	}
 	tokens, spelling := sqlTokens(sql[:min(len(sql), maxDDLBytes)])
 	named := namesTable(tokens, string(message.GetStringBytes("database")), e.State.Source)
-	e.excused = (ours || named) && e.options.Partitions == 1 && (len(e.State.Key) == 0 || e.State.Empty)
 	switch {
 	case kind == "RENAME" && named: // Another table may have taken its place, as with gh-ost.
-		e.alter("the source table was renamed or replaced")
-		e.State.Empty = false
+		e.altered = errors.New("the source table was renamed or replaced")
 	case ours && kind == "ALTER" && partitionDDL.Match(sql):
 		if len(e.State.Key) > 0 {
-			e.refuse(errPartly)
+			e.altered = errPartly
 		}
 	case kind == "ERASE" && (ours || named), ours && replacesTable(tokens), dropsDatabase(tokens, e.State.Source), ours && kind == "TRUNCATE":
 		switch {
 		case len(e.State.Key) == 0: // Scripts begin with DROP TABLE IF EXISTS. Another partition may still have older rows.
 			e.State.ClearedMs = max(e.State.ClearedMs, e.ms)
 		case e.options.Partitions > 1:
-			e.refuse(errCleared)
+			e.altered = errCleared
 		default:
 			e.truncates = true
 		}
@@ -89,8 +87,8 @@ func (e *event) renameColumns(renames []rename) {
 // only if one of that second has added the column.
 func (e *event) undoRename(name string) {
 	for at, c := range e.State.Columns {
-		if slices.Contains(c.formerNames(), name) && (e.ms < c.Renamed.Ms || c.Added && e.ms <= c.SinceMs) {
-			c.Former, c.Earlier, c.Renamed = "", "", Moment{}
+		if c.Former == name && (e.ms < c.Renamed.Ms || c.Added && e.ms <= c.SinceMs) {
+			c.Former, c.Renamed = "", Moment{}
 			e.setColumn(at, c)
 		}
 	}

@@ -1,9 +1,9 @@
 package change
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"testing"
 )
@@ -21,7 +21,7 @@ func ddl(kind string, second int, sql string) string {
 func otherTable(message string) string { return strings.ReplaceAll(message, "orders", "users") }
 
 func TestCanal(t *testing.T) {
-	h := newHarness(t, Canal(""))
+	h := newHarnessWith(t, Canal(""), onePartitionOnly)
 	h.add("", ddl("ERASE", 5, "DROP TABLE IF EXISTS orders"))
 	insert := flat("INSERT", 5, "text", `[{"id":"1","v":"a"},{"id":"2","v":null},{"id":"7","v":"c"},{"id":"8"}]`, "null")
 	h.add("", insert)
@@ -29,6 +29,8 @@ func TestCanal(t *testing.T) {
 	h.expect(`{id: 1, v: "a"}`, `{id: 2, v: null}`, `{id: 7, v: "c"}`, `{id: 8, v: null}`)
 
 	h.add("", flat("UPDATE", 5, "text", `[{"id":"3","v":null},{"id":"2","v":"a"},{"id":"7","v":"d"}]`, `[{"id":"2"},{"id":"1"},{"id":"7","v":"c"}]`))
+	h.options.Partitions = 3
+	h.commit()
 	h.add("", ddl("ALTER", 6, "ALTER TABLE orders ADD w int"))
 	h.add("", strings.Replace(flat("INSERT", 6, "text", `[{"id":"9","w":"1"}]`, "null"), `"mysqlType":{`, `"mysqlType":{"w":"int",`, 1))
 	h.add("", flat("DELETE", 5, "text", `[{"id":"8"}]`, "null"))
@@ -95,100 +97,36 @@ func TestMySQLTypes(t *testing.T) {
 	}
 }
 
-// randomBinlog changes a map, and returns the changes as Canal partitions them. Some are repeated,
-// as after a restart. No row returns to a key unchanged within a second: see TestKeyChangedBack.
-func randomBinlog(r *rand.Rand, model map[int]int) (partitions [3][]string) {
-	var sent [len(partitions)]int // at Canal's last checkpoint
-	second, left := 1, map[[3]int]bool{}
-	send := func(kind string, id int, old string) {
-		p := &partitions[id%len(partitions)]
-		*p = append(*p, flat(kind, second, "int", fmt.Sprintf(`[{"id":"%d","v":"%d"}]`, id, model[id]), old))
-	}
-	for step := 1; step <= 150; step++ {
-		second += r.IntN(10) / 9
-		switch id, to := r.IntN(12), r.IntN(12); {
-		case model[id] == 0:
-			model[id] = step
-			send("INSERT", id, "null")
-		case model[to] == 0 && !left[[3]int{to, model[id], second}]:
-			model[to], left[[3]int{id, model[id], second}] = model[id], true
-			delete(model, id)
-			send("UPDATE", to, fmt.Sprintf(`[{"id":"%d"}]`, id))
-		case r.IntN(2) == 0:
-			send("DELETE", id, "null")
-			delete(model, id)
-		default:
-			old := fmt.Sprintf(`[{"v":"%d"}]`, model[id])
-			model[id] = step
-			send("UPDATE", id, old)
-		}
-		if n := r.IntN(30); n < 3 {
-			for i, p := range partitions {
-				if n == 0 {
-					partitions[i] = append(p, p[sent[i]:]...)
-				}
-				sent[i] = len(partitions[i])
-			}
-		}
-	}
-	return partitions
+func wrote(kind string, second, id, v int) string {
+	return flat(kind, second, "int", fmt.Sprintf(`[{"id":"%d","v":"%d"}]`, id, v), "null")
 }
 
-func TestCanalAgainstMap(t *testing.T) {
-	for seed := range uint64(40) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r, model, h := rand.New(rand.NewPCG(seed, 0)), map[int]int{}, newHarness(t, Canal(""))
-			partitions := randomBinlog(r, model)
-			for len(partitions[0])+len(partitions[1])+len(partitions[2]) > 0 {
-				p := r.IntN(len(partitions))
-				for range min(r.IntN(30), len(partitions[p])) {
-					h.check(h.try(p, "", partitions[p][0]))
-					partitions[p] = partitions[p][1:]
-				}
-				if r.IntN(2) == 0 {
-					h.commit()
-				}
-			}
-			var want []string
-			for id, v := range model {
-				want = append(want, fmt.Sprintf("{id: %d, v: %d}", id, v))
-			}
-			h.expect(want...)
-		})
+func TestChangedKeyInSeveralPartitions(t *testing.T) {
+	move := func(from int) string {
+		return flat("UPDATE", 5, "int", fmt.Sprintf(`[{"id":"%d","v":"7"}]`, 10+from), fmt.Sprintf(`[{"id":"%d"}]`, from))
 	}
-}
-
-func TestKeyChangedBack(t *testing.T) {
-	for _, c := range []struct {
-		partition, second int
-		want              error
-	}{{0, 1, nil}, {1, 2, nil}, {1, 1, errCircularMoves}} {
-		h := newHarness(t, Canal(""))
-		h.add("", flat("INSERT", 1, "int", `[{"id":"1"}]`, "null"))
-		h.check(h.try(c.partition, "", flat("UPDATE", 1, "int", `[{"id":"2"}]`, `[{"id":"1"}]`)))
-		h.add("", flat("UPDATE", c.second, "int", `[{"id":"1"}]`, `[{"id":"2"}]`))
-		if _, err := h.apply(); !errors.Is(err, c.want) {
-			t.Errorf("%+v: %v", c, err)
-		} else if err == nil {
-			h.expect("{id: 1, v: null}")
-		}
-	}
-}
-
-func TestWaitingMovesAreBounded(t *testing.T) {
 	h := newHarness(t, Canal(""))
-	for id := 1; id <= maxMoves+1; id++ {
-		h.add("", flat("UPDATE", 1, "int", fmt.Sprintf(`[{"id":"%d"}]`, id), fmt.Sprintf(`[{"id":"%d"}]`, -id)))
-	}
-	for _, c := range []struct {
-		partitions int
-		sentMs     int64
-		want       error
-	}{{1, 0, nil}, {2, moveMs, errTooManyMoves}, {2, moveMs + 1, nil}} {
-		h.sentMs, h.batch.options.Partitions = c.sentMs, c.partitions
-		h.add("", flat("INSERT", 3600, "int", `[{"id":"0"}]`, "null"))
-		if result, err := h.apply(); !errors.Is(err, c.want) || len(result.Table.State.Moves) > 0 {
-			t.Errorf("%+v: %d moves wait: %v", c, len(result.Table.State.Moves), err)
+	h.check(errors.Join(h.try(1, "", wrote("INSERT", 1, 1, 7)), h.try(2, "", wrote("INSERT", 1, 2, 7))))
+	h.refuses("", move(1), "one partition")
+	h.options.Inexact = true
+	h.expect("{id: 1, v: 7}", "{id: 2, v: 7}")
+	h.add("", move(1))
+	h.add("", move(2))
+	h.expect("{id: 11, v: 7}", "{id: 12, v: 7}")
+}
+
+// A move that an older table still waits with could leave the row of its old key.
+func TestStoredMoves(t *testing.T) {
+	for stored, pauses := range map[string]bool{`{"moves":[{"k":"1","d":true}],"reuses":[{"r":"2"}]}`: false, `{"moves":[{"k":"1"}]}`: true} {
+		h := newHarness(t, Canal(""))
+		h.check(json.Unmarshal([]byte(stored), &h.table.State))
+		h.begin()
+		if h.add("", wrote("INSERT", 1, 1, 7)); pauses {
+			h.differs("one partition")
+			h.batch.options.Inexact = true
+		}
+		if h.expect("{id: 1, v: 7}"); h.table.State.Moves != nil {
+			t.Errorf("%s: the moves stay", stored)
 		}
 	}
 }

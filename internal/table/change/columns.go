@@ -1,18 +1,12 @@
 package change
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/rows"
 )
-
-// ErrAltered is wrapped, beside [ErrCannotApply], by the error for a record which shows that the
-// database has changed rows without sending them. See [Batch.Accept].
-var ErrAltered = errors.New("the topic lacks the new values of older rows")
 
 // A Column is the history of a column of the source table. Partitions are read in any order, and
 // connectors repeat changes. So only its moment tells whether a row without the column precedes
@@ -43,10 +37,8 @@ type Column struct {
 	Unseen bool `json:"u,omitempty"`
 	// Ordinal is the column's place in the newest rows, from 1.
 	Ordinal int `json:"x,omitempty"`
-	// Former is the name that the column had up to Renamed. Earlier has some before that, newest
-	// first and separated by NUL, since columns must be comparable.
+	// Former is the name that the column had up to Renamed.
 	Former  string `json:"w,omitempty"`
-	Earlier string `json:"y,omitempty"`
 	Renamed Moment `json:"r,omitzero"`
 	// Successor says that the rename gave it the name of a dropped column.
 	Successor bool `json:"z,omitempty"`
@@ -58,14 +50,6 @@ func (c Column) since() Moment   { return Moment{c.SinceMs, c.SincePosition} }
 func (c Column) dropped() Moment { return Moment{c.DroppedMs, c.DroppedPosition} }
 func (c Column) formed() Moment  { return later(c.since(), Moment{c.FormMs, c.FormPosition}) }
 func (c Column) live() bool      { return c.ID != 0 && c.DroppedMs == 0 }
-
-// maxEarlier bounds the names in [Column.Earlier].
-const maxEarlier = 8
-
-// formerNames returns them newest first.
-func (c Column) formerNames() []string {
-	return strings.FieldsFunc(c.Former+"\x00"+c.Earlier, func(r rune) bool { return r == 0 })
-}
 
 // A Form tells apart the types of a database that share a column of the table.
 type Form struct {
@@ -95,10 +79,17 @@ const (
 	maybeRenamed    = "the column %q may have been renamed to %q"
 )
 
-// alter notes the first reason for [ErrAltered].
+// alter notes the first sign that the database has changed rows without sending them.
 func (e *event) alter(format string, args ...any) {
 	if e.altered == nil {
-		e.altered = fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), ErrAltered)
+		e.altered = fmt.Errorf(format+": the topic lacks the new values of older rows", args...)
+	}
+}
+
+// doubt notes if the order of a record is unknown. An inexact table guesses.
+func (e *event) doubt(unknown bool, cause error) {
+	if unknown && !e.options.Inexact {
+		e.altered = cause
 	}
 }
 
@@ -159,10 +150,8 @@ func (e *event) late() bool {
 func (e *event) useFormerNames(c *conformation) {
 	for _, known := range e.State.Columns {
 		from, to := -1, indexOf(c.columns, known.Name)
-		for _, name := range known.formerNames() {
-			if from = indexOf(c.columns, name); from >= 0 {
-				break
-			}
+		if known.Former != "" {
+			from = indexOf(c.columns, known.Former)
 		}
 		if known.Successor && from < 0 && to >= 0 && known.since().after(e.at) {
 			c.drop(to) // The row is older than this column, and has the one that it replaced.

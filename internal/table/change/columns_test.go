@@ -10,7 +10,7 @@ import (
 	"ottla/internal/table/rows"
 )
 
-// alters adds a record of a second, and accepts its ErrAltered. An empty cause expects none.
+// alters adds a record of a second, and accepts its error. An empty cause expects none.
 func (h *harness) alters(second int, key, value, cause string) {
 	h.t.Helper()
 	h.offset++
@@ -21,7 +21,7 @@ func (h *harness) alters(second int, key, value, cause string) {
 		return
 	}
 	for range 2 { // A refusal leaves no trace in the state.
-		if err := h.batch.Add(h.t.Context(), r); !errors.Is(err, ErrAltered) || !strings.Contains(err.Error(), cause) {
+		if err := h.batch.Add(h.t.Context(), r); !errors.Is(err, ErrCannotApply) || !strings.Contains(err.Error(), cause) {
 			h.t.Fatalf("%s: got %v, want %q", value, err, cause)
 		}
 		h.commit()
@@ -74,6 +74,21 @@ func TestAddedAvroColumn(t *testing.T) {
 	}
 }
 
+func TestAvroDefaults(t *testing.T) {
+	const envelope = `{"type":"record","name":"E","fields":[{"name":"before","type":["null",{"type":"record","name":"V","fields":[
+		{"name":"id","type":"int"}%s]}]},{"name":"after","type":["null","V"]},{"name":"op","type":"string"}]}`
+	for field, want := range map[string]string{
+		`["string","null"],"default":"a"`: `"a"`,
+		`[{"type":"bytes","logicalType":"decimal","precision":6,"scale":2},"null"],"default":"\u0000\u0096"`: "1.50",
+		`[{"type":"int","connect.name":"io.debezium.time.Date"},"null"],"default":1`:                         "1970-01-02",
+	} {
+		h := newHarness(t, Debezium(decoder(fmt.Sprintf(envelope, ""), fmt.Sprintf(envelope, `,{"name":"v","type":`+field+`}`))))
+		h.alters(1, idKey(1), framed(1, "\x00\x02\x02\x02c"), "")
+		h.alters(2, idKey(2), framed(2, "\x00\x02\x04\x02\x02c"), "")
+		h.expect("{id: 1, v: "+want+"}", "{id: 2, v: null}")
+	}
+}
+
 // Canal sends DDL to one partition, so the rows around it are read in any order.
 func TestCanalDDL(t *testing.T) {
 	old := flat("INSERT", 1, "int", `[{"id":"1"}]`, "null")
@@ -87,7 +102,7 @@ func TestCanalDDL(t *testing.T) {
 		t.Run(order, func(t *testing.T) {
 			h := newHarness(t, Canal(""))
 			for i, m := range order {
-				h.alters(1, "", messages[m], map[int]string{pausesAt: "older rows"}[i])
+				h.alters(1, "", messages[m], map[int]string{pausesAt: pick(m == 'r', "older rows", "replaced")}[i])
 			}
 		})
 	}

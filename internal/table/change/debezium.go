@@ -59,8 +59,8 @@ func (f *debezium) decode(ctx context.Context, r *rows.Record, e *event) error {
 		f.deletes[r.Partition] = Stamp{e.at, r.Partition, r.Offset}
 		return f.change(ctx, r, opDelete, envelope, e)
 	case "t":
-		if e.truncates = true; e.State.Merged {
-			e.refuse(errMerged)
+		if e.truncates = !e.State.Merged; e.State.Merged {
+			e.altered = errMerged
 		}
 		return nil
 	case "":
@@ -98,18 +98,18 @@ func (f *debezium) change(ctx context.Context, r *rows.Record, op operation, env
 	if row.Type != nil && row.Type.Kind != typed.Struct || op == opDelete && before.Type == nil {
 		row = rows.Datum{}
 	}
-	e.layout = f.layout(layoutKey{key.Type, row.Type, !f.decoder.Inferred() && e.keepsPositions(member(envelope, "source"))}, envelope.Type)
+	e.layout = f.layout(layoutKey{key.Type, row.Type, !f.decoder.Inferred() && e.keepsPositions(member(envelope, "source"))})
 	items := e.add(op)
 	if last := len(items) - 1; isPosition(e.layout.fields[last]) && e.stamp().Position != 0 {
 		items[last] = typed.IntValue(e.at.Position)
 	}
 	kind := string(member(envelope, "op").Value.Bytes)
 	e.last().isNew = kind == "c"
+	blind := kind == "u" && !before.Value.Valid
 	for i, v := range row.Value.Items {
-		if items[i] = v; unavailable(row.Type.Fields[i].Type.Kind, v) {
-			if e.keep(i); kind == "c" {
-				e.alter("a row's key changed, and its column %.100q is only a placeholder (REPLICA IDENTITY FULL avoids that)", row.Type.Fields[i].Name)
-			}
+		column := row.Type.Fields[i].Type.Kind
+		if items[i] = v; unavailable(column, v) || blind && column.Nested() && !v.Valid {
+			e.keep(i)
 		}
 	}
 	e.setKey(items, key)
@@ -132,7 +132,7 @@ func (e *event) setKey(items []typed.Value, key rows.Datum) {
 
 // layout takes the key's columns from the key, since a tombstone has nothing else. A key can have
 // more fields than the row: ByLogicalTableRouter adds the name of the shard.
-func (f *debezium) layout(k layoutKey, envelope *typed.Type) *layout {
+func (f *debezium) layout(k layoutKey) *layout {
 	if l := f.layouts[k]; l != nil {
 		return l
 	}
@@ -142,12 +142,8 @@ func (f *debezium) layout(k layoutKey, envelope *typed.Type) *layout {
 		l.fields, declaring = slices.Clone(k.row.Fields), k.row
 	}
 	if l.keyOnly || !f.decoder.Inferred() { // Without a schema, a column shows only with a value.
-		var declared map[string]rows.Declaration
-		if !l.keyOnly {
-			declared = f.declarations(envelope, k.row)
-		}
 		for _, field := range declaring.Fields {
-			l.columns = append(l.columns, declaredColumn(field, declared[field.Name]))
+			l.columns = append(l.columns, declaredColumn(field, f.decoder.Declarations()[field.Name]))
 		}
 	}
 	for _, field := range k.key.Fields {
@@ -164,22 +160,18 @@ func (f *debezium) layout(k layoutKey, envelope *typed.Type) *layout {
 	return l
 }
 
-// Debezium sends a placeholder for a large value that an update did not change, since PostgreSQL
-// and Oracle do not log it. Source: UnchangedToastedPlaceholder.
-const (
-	placeholder       = "__debezium_unavailable_value"
-	placeholderUUID   = "b68a35a7-17ad-35b3-af2a-ae46edb4545a" // Java's UUID.nameUUIDFromBytes of it
-	placeholderHstore = `{"` + placeholder + `":"` + placeholder + `"}`
-)
-
-func unavailable(kind typed.Kind, v typed.Value) bool {
-	switch {
-	case kind == typed.List && len(v.Items) == 1, kind == typed.Map && len(v.Items) == 2:
-		return string(v.Items[0].Bytes) == placeholder || string(v.Items[0].Bytes) == placeholderUUID
-	case kind == typed.List:
-		return slices.EqualFunc(v.Items, []byte(placeholder), func(n typed.Value, b byte) bool {
-			return n.Int == int64(b) || n.Float() == float64(b)
-		})
+// declaredColumn returns what a schema says of a column.
+//
+// For a function, Debezium declares a zero. That of a time or a UUID is hardly meant. Other zeros
+// are the commonest constants, so they are taken as such, until an old row says otherwise.
+func declaredColumn(f typed.Field, d typed.Declaration) Column {
+	c := Column{Name: columnName(f.Name), Filled: !d.Optional || d.HasDefault, Default: constantOf(d.Default)}
+	isTime := rows.HasTime(f.Type) || d.Logical == "io.debezium.time.Time" || d.Logical == "io.debezium.time.MicroTime"
+	if isTime && d.Default.Int == 0 || string(d.Default.Bytes) == "00000000-0000-0000-0000-000000000000" {
+		c.Default = Constant{}
 	}
-	return string(v.Bytes) == placeholder || string(v.Bytes) == placeholderHstore
+	if f.Type.Kind == typed.Float || d.Logical == "io.debezium.time.Timestamp" || d.Logical == "io.debezium.time.Time" {
+		c.Form.Precision = -1 // beside a double, or microseconds
+	}
+	return c
 }

@@ -51,12 +51,16 @@ const (
 	NoOldRows       OldRows = "none"
 )
 
+// LacksOldRows reports whether an update had no old row, so that a migration may have gone unseen.
+func (s State) LacksOldRows() bool { return s.LackedOldRow || s.OldRows == NoOldRows }
+
 // hasOldRow reports whether before is complete. Without REPLICA IDENTITY FULL, PostgreSQL has none
 // for most updates. Otherwise it has the key, and null, zero or a default in the other columns.
 func (e *event) hasOldRow(op string, before rows.Datum, row *typed.Type) bool {
-	if op == "u" && before.Type != nil && !before.Value.Valid {
+	if op == "u" && !before.Value.Valid {
 		e.State.OldRows = NoOldRows
 	}
+	e.State.LackedOldRow = e.State.LacksOldRows()
 	if before.Type == nil || len(before.Value.Items) != len(row.Fields) || op != "u" && e.State.OldRows != CompleteOldRows {
 		return false
 	}

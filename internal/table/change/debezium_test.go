@@ -40,7 +40,6 @@ func TestDebezium(t *testing.T) {
 	for _, id := range []string{"1", "4"} {
 		h.add(keyOf(wideID, `{"id":`+id+`}`), envelope("u", fields, `{"id":`+id+`,"paid":true,"note":"__debezium_unavailable_value"}`))
 	}
-	h.refuses(idKey(5), envelope("c", fields, `{"id":5,"note":"`+placeholder+`"}`), "placeholder")
 	h.refuses("", envelope("c", fields, `{"id":1}`), "primary key")
 	h.refuses(idKey(1), envelope("x", fields, "null"), `"x" is unknown`)
 	h.refuses(idKey(1), envelope("u", fields, "null"), "not a Debezium envelope")

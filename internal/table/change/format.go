@@ -12,8 +12,6 @@ import (
 type Format interface {
 	// decode fills e. The rows may alias r, and are valid until the next call.
 	decode(ctx context.Context, r *rows.Record, e *event) error
-	// identify ends the validity of decode's rows, if the Format is the same.
-	identify(ctx context.Context, r *rows.Record, a *typed.Arena) (identity, error)
 }
 
 // The positions in recordFields.
@@ -44,7 +42,8 @@ type layout struct {
 	key    []int // positions in fields
 	// columns describe the first fields, if these are a database table's. They have no ID or times.
 	columns []Column
-	keyOnly bool // the table has further columns
+	keyOnly bool       // the table has further columns
+	times   rows.Times // in fields, for LastValue
 	// conformed caches the layouts that older rows get: see [event.conform].
 	conformed map[string]*layout
 }
@@ -53,9 +52,7 @@ type operation int
 
 const (
 	opUpsert operation = iota
-	opInsert           // an upsert of a key that had no row in the database
 	opDelete
-	opMove // The row had another key before the preceding insert: see Move.
 )
 
 type change struct {
@@ -92,13 +89,11 @@ type event struct {
 	origin    origin
 	snapshot  snapshotMarker
 	truncates bool
-	excused   bool // a statement that may need a pause, but met no rows
 	layout    *layout
 	changes   []change
 
 	trust       trust
-	ifStored    bool  // It may be repeated, and applies only to rows that the table has.
-	altered     error // wraps ErrAltered
+	altered     error // why older rows may be wrong; the record itself can be applied
 	migrates    bool  // Schema has lost or renamed a column, or there are steps
 	steps       []step
 	ownsColumns bool // State.Columns is a copy

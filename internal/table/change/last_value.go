@@ -42,6 +42,9 @@ func (f *lastValue) decode(ctx context.Context, r *rows.Record, e *event) error 
 	} else {
 		items[len(items)-1] = value.Value
 	}
+	if e.layout.times.Clamp(items) || e.arena.Omitted {
+		items[1] = typed.BytesValue(r.Value) // It has the original values.
+	}
 	return nil
 }
 
@@ -58,5 +61,5 @@ func lastValueLayout(value *typed.Type) *layout {
 	default:
 		fields = append(fields, typed.Field{Name: rows.ValueColumn, Type: *value})
 	}
-	return &layout{fields: fields, key: []int{0}}
+	return &layout{fields: fields, key: []int{0}, times: rows.TimesOf(structOf(fields...))}
 }

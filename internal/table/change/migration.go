@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/merge"
@@ -162,8 +161,6 @@ func (e *event) renameColumn(at int, name, fieldName string) {
 		old.Name = column.Name
 		e.setField(others, c.ID, old)
 	}
-	earlier := c.formerNames()
-	c.Earlier = strings.Join(earlier[:min(len(earlier), maxEarlier)], "\x00")
 	c.Name, c.Former, c.Renamed = name, c.Name, later(e.at, e.State.Newest)
 	e.setColumn(at, c)
 }
@@ -172,20 +169,6 @@ func (e *event) renameColumn(at int, name, fieldName string) {
 type migration struct {
 	stored typed.Type // the schema of the files
 	steps  []step
-}
-
-// admits reports whether further steps read only stored values.
-func (m *migration) admits(steps []step) bool {
-	return !slices.ContainsFunc(steps, func(s step) bool {
-		return slices.ContainsFunc(m.steps, func(earlier step) bool { return earlier.to == s.from })
-	})
-}
-
-func (m *migration) add(schema typed.Type, steps []step) {
-	if m.stored.Kind == 0 {
-		m.stored = schema
-	}
-	m.steps = append(m.steps, steps...)
 }
 
 // rewrite calls fail for a value that its new type lacks.

@@ -124,14 +124,13 @@ var (
 type keyHistory struct {
 	last    Stamp
 	deleted bool
-	partial bool    // the last change leaves out values
-	others  []int32 // the partitions of its other changes
+	omitted []omission // by the last change
+	others  []int32    // the partitions of its other changes
 	// expected is what the first change says of the stored row.
 	expected expectation
 	// mismatch is that of a later change. unordered says that last is only one of two candidates.
 	mismatch  error
 	unordered bool
-	ifStored  bool // as for each of its events
 }
 
 func (h *keyHistory) saw(partition int32) bool {
@@ -199,10 +198,8 @@ func (r *resolver) admitChange(set *merge.Set, e *event, c *change, p *plan) boo
 	h, _ := set.Tag(c.row).(*keyHistory)
 	switch {
 	case h == nil:
-		h = &keyHistory{expected: e.expectation(c, p).clone(), ifStored: true}
+		h = &keyHistory{expected: e.expectation(c, p).clone()}
 		set.SetTag(c.row, h, keyBytes+len(h.expected.packed))
-	case e.ifStored && h.deleted:
-		return false
 	case h.last.Partition != at.Partition:
 		if !r.crosses(h, at, c, set.Row(c.row, &r.arena), p) {
 			return false
@@ -210,8 +207,8 @@ func (r *resolver) admitChange(set *merge.Set, e *event, c *change, p *plan) boo
 	case h.mismatch == nil && e.trust != distrusted:
 		h.mismatch = e.expectation(c, p).check(p.schema, set.Row(c.row, &r.arena), h.last, &r.arena)
 	}
-	h.unordered, h.ifStored = h.unordered && at.Ms <= h.last.Ms, h.ifStored && e.ifStored
-	h.last, h.deleted, h.partial = at, c.op == opDelete, len(c.keep) > 0
+	h.unordered = h.unordered && at.Ms <= h.last.Ms
+	h.last, h.deleted, h.omitted = at, c.op == opDelete, c.omit()
 	return true
 }
 
@@ -226,7 +223,7 @@ func (r *resolver) crosses(h *keyHistory, at Stamp, c *change, pending typed.Val
 		h.others = append(h.others, loser)
 	}
 	same := h.deleted == (c.op == opDelete) && (h.deleted || firstDifference(p.schema, p.compared, pending, c.row) < 0)
-	h.unordered = h.unordered || order == 0 && !same || order < 0 && h.partial
+	h.unordered = h.unordered || order == 0 && !same || order < 0 && h.omitted != nil
 	return order >= 0
 }
 
@@ -247,6 +244,7 @@ func (r *resolver) newVerdict(schema typed.Type) *verdict {
 		resolver: *r, schema: schema, deletes: map[uint64]Delete{}, position: slices.IndexFunc(schema.Fields, isPosition),
 		partition: schema.Index(rows.PartitionColumn), offset: schema.Index(rows.OffsetColumn), timestamp: schema.Index(rows.TimestampColumn),
 	}
+	v.arena = typed.Arena{} // A copy would share its memory.
 	for i := range schema.Fields {
 		if !slices.Contains([]int{v.partition, v.offset, v.timestamp, v.position}, i) {
 			v.columns = append(v.columns, i)
@@ -292,9 +290,6 @@ func (v *verdict) clearing(r merge.Rewrite, schema typed.Type) merge.Rewrite {
 // admit is [merge.Set.Admit].
 func (v *verdict) admit(key string, tag any, stored, pending typed.Value) bool {
 	h := tag.(*keyHistory)
-	if h.ifStored && !stored.Valid {
-		return false
-	}
 	if h.unordered {
 		v.fail(errUnordered)
 	}
@@ -322,6 +317,7 @@ func (v *verdict) admit(key string, tag any, stored, pending typed.Value) bool {
 	default:
 		v.check(h, stored, previous)
 	}
+	v.fail(checkOmitted(v.schema, pending, h))
 	if !known && !h.deleted && (v.unprovedMs == 0 || h.last.Ms < v.unprovedMs) {
 		v.unprovedMs = h.last.Ms
 	}

@@ -1,7 +1,7 @@
 package change
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,14 +13,22 @@ import (
 // rebuild begins with an empty table, as a rebuild does.
 func (h *harness) rebuild() {
 	h.files, h.table, h.options.Rebuilding = nil, Table{}, true
-	h.options.Topic.Rebuild = slices.Repeat([]int64{h.offset + 1}, h.options.Partitions)
+	if _, ok := h.format.(*debezium); ok {
+		past := h.records
+		h.options.Past = &Past{Format: Debezium(decoder()), Read: func(_ context.Context, visit func(*rows.Record) error) error {
+			for i := range past {
+				h.check(visit(&past[i]))
+			}
+			return nil
+		}}
+	}
 	h.table.Schema, h.table.LastID = NewSchema()
 	h.begin()
 }
 
 func (h *harness) publish() {
 	h.commit()
-	h.options.Rebuilding, h.options.Topic.Rebuild = false, nil
+	h.options.Rebuilding, h.options.Past = false, nil
 	h.commit()
 }
 
@@ -31,23 +39,15 @@ func TestRepeatsFromBeforeRebuild(t *testing.T) {
 		partitions int
 		snapshot   string
 		early      bool // the connector also restarts before the snapshot
-		edit       *strings.Replacer
 	}{
 		"blocking":           {partitions: 1, snapshot: "blocking"},
 		"incremental":        {partitions: 1, snapshot: "incremental"},
 		"before a snapshot":  {partitions: 1, snapshot: "blocking", early: true},
 		"several partitions": {partitions: 2, snapshot: "incremental", early: true},
-		"another connector":  {partitions: 2, snapshot: "blocking", edit: strings.NewReplacer(`"lsn"`, `"scn"`)},
-		"several sources": {partitions: 1, snapshot: "incremental", edit: strings.NewReplacer(
-			`"field":"lsn"}`, `"field":"lsn"},{"type":"string","field":"table"}`, `"lsn":1,`, `"lsn":1,"table":"a",`, `"lsn":`, `"table":"b","lsn":`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDatabase(t, Options{Partitions: c.partitions}, field("v", intType))
-			record := func(op string, id int, before, after string) message {
-				m := d.message(op, id, before, after)
-				m.value = cmp.Or(c.edit, strings.NewReplacer()).Replace(m.value)
-				return m
-			}
+			record := d.message
 			repeated := []message{record("c", 1, "", `"v":1`), record("d", 2, `"v":5`, ""), {key: idKey(2)}, record("c", 2, "", `"v":2`)}
 			d.fields += field("made", `"type":"int64"`)
 			d.lsn++ // for the open transaction
@@ -81,115 +81,43 @@ func TestRepeatsFromBeforeRebuild(t *testing.T) {
 	}
 }
 
-// Without the first original, its repeat is applied. So the later ones must be.
-func TestOriginalsAreGone(t *testing.T) {
+func TestRepeatThatNoPositionShows(t *testing.T) {
+	for name, edit := range map[string][2]string{"another connector": {`"lsn"`, `"scn"`}, "another server": {`"lsn":`, `"lsn":70`}} {
+		t.Run(name, func(t *testing.T) {
+			d := newDatabase(t, onePartitionOnly, field("v", intType))
+			repeated := d.send("c", 1, "", `"v":1`)
+			d.send("c", 2, "", `"v":2`)
+			d.rebuild()
+			d.send("r/incremental", 1, "", `"v":10`)
+			d.publish()
+			d.refuses(repeated.key, strings.ReplaceAll(repeated.value, edit[0], edit[1]), "may repeat")
+			d.expect("{id: 1, v: 10}")
+		})
+	}
+}
+
+// Canal also repeats the updates that the rebuild has read.
+func TestCanalRepeatsRebuild(t *testing.T) {
 	h := newHarnessWith(t, Canal(""), onePartitionOnly)
-	binlog := []string{wrote("INSERT", 1, 1, 7).message, wrote("DELETE", 2, 1, 7).message, wrote("UPDATE", 9, 2, 8).message}
-	h.add("", binlog[0])
-	h.add("", binlog[1])
-	h.deleted = h.offset
+	binlog := []string{wrote("INSERT", 1, 1, 7), wrote("INSERT", 1, 2, 7), wrote("DELETE", 2, 2, 70), wrote("UPDATE", 9, 1, 71)}
 	h.rebuild()
-	h.add("", binlog[2])
+	h.add("", binlog[3])
 	h.publish()
 	for _, m := range binlog {
 		h.add("", m)
-		h.commit()
 	}
-	h.expect("{id: 2, v: 8}")
-}
-
-func TestPositionOutlastsOriginals(t *testing.T) {
-	d := newDatabase(t, onePartitionOnly, field("v", intType))
-	repeated := d.send("c", 1, "", `"v":1`)
-	d.rebuild()
-	d.send("r/incremental", 1, "", `"v":10`)
-	d.publish()
-	d.deleted = d.offset
-	d.deliver(0, repeated)
-	d.expect("{id: 1, v: 10}")
-}
-
-// The new server has the same transactions at higher positions.
-func TestRepeatAfterFailover(t *testing.T) {
-	d := newDatabase(t, onePartitionOnly, field("v", intType))
-	from := func(file, gtid string, m message) message {
-		m.value = strings.NewReplacer(`"field":"lsn"}`, `"field":"pos"},{"type":"string","field":"file"},{"type":"string","field":"gtid"}`,
-			`"lsn":`, fmt.Sprintf(`"file":%q,"gtid":%q,"pos":`, file, gtid)).Replace(m.value)
-		return m
-	}
-	first, second := d.message("c", 1, "", `"v":1`), d.message("c", 2, "", `"v":2`)
-	d.deliver(0, from("binlog.000001", "0-1-1", first), from("binlog.000001", "0-1-2", second))
-	d.rebuild()
-	d.deliver(0, from("binlog.000001", "", d.message("r/incremental", 1, "", `"v":10`)))
-	d.publish()
-	d.deliver(0, from("binlog.000007", "0-1-1", first), from("binlog.000007", "0-1-9", second)) // That one is new.
-	d.expect("{id: 1, v: 10}", "{id: 2, v: 2}")
+	h.expect("{id: 1, v: 71}")
 }
 
 // The row is deleted twice in the second in which the rebuild begins.
 func TestCanalDeletesAgain(t *testing.T) {
 	h := newHarnessWith(t, Canal(""), onePartitionOnly)
-	deletion := wrote("DELETE", 1, 1, 7).message
+	deletion := wrote("DELETE", 1, 1, 7)
 	h.add("", deletion)
 	h.rebuild()
-	h.add("", wrote("INSERT", 1, 1, 7).message)
+	h.add("", wrote("INSERT", 1, 1, 7))
 	h.add("", deletion)
 	h.expect()
-}
-
-// The search has to take several steps.
-func TestLongRepeat(t *testing.T) {
-	h := newHarnessWith(t, Canal(""), onePartitionOnly)
-	const seconds = 4 * minStep
-	send := func(second int) {
-		h.sentMs = max(h.sentMs, int64(second)*1000)
-		h.add("", wrote("INSERT", second, second, 7).message)
-	}
-	for second := range seconds {
-		send(second + 1)
-	}
-	h.rebuild()
-	send(seconds + 1)
-	h.publish()
-	for second := minStep; second <= seconds+1; second++ {
-		send(second)
-	}
-	h.expect(fmt.Sprintf("{id: %d, v: 7}", seconds+1))
-}
-
-func TestRepeatOfSkippedRecord(t *testing.T) {
-	d := newDatabase(t, onePartitionOnly, "")
-	keyless, other := d.message("c", 1, "", ""), d.message("c", 2, "", "")
-	d.refuses("", keyless.value, "no key")
-	d.check(d.feed((*Batch).Accept, &d.records[0]))
-	d.commit()
-	d.add("", keyless.value)
-	d.refuses("", other.value, "no key")
-}
-
-// The connector repeats several migrations of one column.
-func TestRepeatedMigrationsOfOneColumn(t *testing.T) {
-	t.Run("renamed twice", func(t *testing.T) {
-		d := newDatabase(t, onePartitionOnly, "")
-		var log []message
-		for id, name := range []string{"a", "b", "c"} {
-			d.fields = field(name, intType) + field("last", intType)
-			log = append(log, d.send("c", id, "", fmt.Sprintf(`%q:%d`, name, id)))
-		}
-		d.deliver(0, log...)
-		d.expect("{id: 0, c: 0, last: null}", "{id: 1, c: 1, last: null}", "{id: 2, c: 2, last: null}")
-	})
-	t.Run("added to no rows, and converted", func(t *testing.T) {
-		h := newHarnessWith(t, Canal(""), onePartitionOnly)
-		binlog := []string{
-			ddl("ALTER", 1, "ALTER TABLE orders ADD v int DEFAULT (rand())"), wrote("INSERT", 2, 1, 7).message,
-			flat("INSERT", 3, "text", `[{"id":"2","v":"a"}]`, "null"), flat("INSERT", 4, "text", `[{"id":"3","v":"b"}]`, "null"),
-		}
-		for _, m := range slices.Concat(binlog, binlog) {
-			h.add("", m)
-		}
-		h.expect(`{id: 1, v: "7"}`, `{id: 2, v: "a"}`, `{id: 3, v: "b"}`)
-	})
 }
 
 // A column takes another's place within the second in which it was added.
@@ -198,11 +126,11 @@ func TestRepeatedReplacement(t *testing.T) {
 		return strings.Replace(flat(kind, second, "int", data, old), `"v":"int"`, types, 1)
 	}
 	binlog := []string{
-		wrote("INSERT", 1, 1, 3).message,
+		wrote("INSERT", 1, 1, 3),
 		ddl("ALTER", 5, "ALTER TABLE orders ADD w int"),
 		row("UPDATE", 5, `"v":"int","w":"int"`, `[{"id":"1","v":"3","w":"30"}]`, `[{"w":null}]`),
 		ddl("ALTER", 5, "ALTER TABLE orders DROP v, CHANGE w v int"),
-		wrote("INSERT", 5, 2, 40).message,
+		wrote("INSERT", 5, 2, 40),
 	}
 	for restart := range binlog {
 		h := newHarnessWith(t, Canal(""), onePartitionOnly)
@@ -229,35 +157,6 @@ func TestBinaryLogSupersedesByPosition(t *testing.T) {
 	d.lsn = 0 // Another server has taken over.
 	d.deliver(0, at(5000, "c", 3, `"v":4`))
 	d.expect("{id: 1, v: 2}", "{id: 2, v: 3}", "{id: 3, v: 4}")
-}
-
-func TestRepeatedStatements(t *testing.T) {
-	for kind, sql := range map[string]string{"RENAME": "RENAME TABLE loaded TO orders", "ALTER": "ALTER TABLE orders DROP PARTITION p1"} {
-		before, statement, after := wrote("INSERT", 1, 1, 7).message, ddl(kind, 2, sql), wrote("INSERT", 100, 2, 8).message
-		t.Run(kind+" after a rebuild", func(t *testing.T) {
-			h := newHarnessWith(t, Canal(""), onePartitionOnly)
-			h.add("", before)
-			h.refuses("", statement, "source table")
-			h.rebuild()
-			h.add("", after)
-			h.publish()
-			h.add("", wrote("INSERT", 1, 3, 9).message) // It has run since before the rebuild.
-			for _, m := range []string{before, statement, after} {
-				h.add("", strings.NewReplacer(`"id":3,`, `"id":1,`, `"ts":1,`, `"ts":2,`).Replace(m))
-			}
-			h.expect("{id: 2, v: 8}", "{id: 3, v: 9}")
-			h.refuses("", ddl(kind, 101, sql), "source table")
-		})
-		t.Run(kind+" after it was skipped", func(t *testing.T) {
-			h := newHarnessWith(t, Canal(""), onePartitionOnly)
-			h.add("", before)
-			h.refuses("", statement, "source table")
-			h.check(h.feed((*Batch).Accept, &rows.Record{Offset: h.offset, Value: []byte(statement)}))
-			h.commit()
-			h.add("", statement)
-			h.refuses("", ddl(kind, 3, sql), "source table")
-		})
-	}
 }
 
 func TestDroppedColumnWithoutSchemas(t *testing.T) {
@@ -311,16 +210,6 @@ func TestSnapshotRowIsRetried(t *testing.T) {
 	}
 }
 
-func TestRepeatedTruncationOfOneSource(t *testing.T) {
-	h := newHarnessWith(t, Debezium(decoder()), onePartitionOnly)
-	const truncation = `{"source":{"ts_ms":2,"table":"west"},"op":"t"}`
-	h.add(`{"id":1}`, `{"after":{"id":1},"source":{"ts_ms":1,"table":"east"},"op":"c"}`)
-	h.refuses("", truncation, "several")
-	h.check(h.feed((*Batch).Accept, &rows.Record{Offset: h.offset, Value: []byte(truncation)}))
-	h.add("", truncation)
-	h.expect("{id: 1, _extra: null}")
-}
-
 // The rows of an incremental snapshot may lack a time in the source.
 func TestMigrationDuringRebuildPauses(t *testing.T) {
 	for _, timed := range []bool{true, false} {
@@ -369,45 +258,4 @@ func TestTombstonesAfterRebuild(t *testing.T) {
 		d.deliver(0, message{key: idKey(1)}, insertion)
 		d.expect("{id: 1, v: 2}", "{id: 2, v: 2}")
 	})
-}
-
-// A value goes back and forth in the second in which the rebuild begins. Row 2 is not sent again.
-func TestCanalUpdatesAgain(t *testing.T) {
-	update := func(id, from, to int) string {
-		return flat("UPDATE", 1, "int", fmt.Sprintf(`[{"id":"%d","v":"%d"}]`, id, to), fmt.Sprintf(`[{"v":"%d"}]`, from))
-	}
-	for _, commits := range []bool{false, true} {
-		h := newHarnessWith(t, Canal(""), onePartitionOnly)
-		binlog := []string{update(2, 0, 1), update(1, 0, 1), update(1, 1, 0), update(1, 0, 1)}
-		for i, m := range slices.Concat(binlog, binlog) {
-			if i == 2 {
-				h.rebuild()
-			}
-			if h.add("", m); commits {
-				h.commit()
-			}
-		}
-		h.expect("{id: 1, v: 1}")
-	}
-}
-
-// The table has dropped the repeat that would restore the row.
-func TestTruncationWhoseOriginalIsGone(t *testing.T) {
-	d := newDatabase(t, Options{Partitions: 2}, "")
-	record := func(op string, id int) message {
-		d.ms += 20_000
-		m := d.message(op, id, "", "")
-		m.value = strings.ReplaceAll(m.value, `"lsn"`, `"scn"`)
-		return m
-	}
-	truncation, insertion := record("t", 0), record("c", 1)
-	d.deliver(0, truncation)
-	d.deliver(1, insertion)
-	d.rebuild()
-	d.deliver(1, record("r/incremental", 1))
-	d.publish()
-	d.deleted, insertion.ms = 2, d.ms+2
-	d.deliver(1, insertion)
-	d.sentMs = d.ms + 1
-	d.refuses("", truncation.value, "may be a repeat")
 }

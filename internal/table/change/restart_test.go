@@ -16,8 +16,8 @@ import (
 var restartSeeds = flag.Uint64("restart-seeds", 12, "of TestRestarts, for each connector")
 
 // TestRestarts draws histories of changes, migrations and rebuilds, in which the connector restarts
-// at any point. The table is paused before each migration that needs a rebuild. It must not pause
-// otherwise, and must equal the database whenever the connector has caught up.
+// at any point. The table is paused before each migration that needs a rebuild. Otherwise it may
+// pause only for a repeat, and must equal the database whenever the connector has caught up.
 func TestRestarts(t *testing.T) {
 	for _, connector := range []string{"postgres", "mysql", "shards", "other", "canal"} {
 		for seed := range *restartSeeds {
@@ -31,6 +31,10 @@ func TestRestarts(t *testing.T) {
 						w.breakAndRebuild()
 					}
 					w.live()
+					for w.flush(); w.paused; w.flush() {
+						w.committed = w.next
+						w.breakAndRebuild()
+					}
 					w.compare()
 				}
 			})
@@ -57,6 +61,10 @@ type world struct {
 	// The connector sends log[next] next, has sent all before furthest, and has stored committed.
 	next, furthest, committed int
 	paused                    bool // until a rebuild
+	rebuilt, renamedAgain     int  // the length of the log at that time
+	// mayPause says that the connector has repeated a column's second rename, or without a usable
+	// position a change from before the last rebuild.
+	mayPause bool
 }
 
 type worldColumn struct {
@@ -128,6 +136,7 @@ func (w *world) restart() {
 func (w *world) send(to int) {
 	for ; w.next < to; w.next++ {
 		e := w.log[w.next]
+		w.mayPause = w.mayPause || w.next < w.furthest && (w.next < w.renamedAgain || w.next < w.rebuilt && w.connector != "postgres" && w.connector != "mysql")
 		if e.key == "" {
 			e.hash = w.IntN(100)
 		}
@@ -148,12 +157,23 @@ func (w *world) deliver(e logEntry) {
 		w.produce(partition, e.key, value)
 		return
 	}
-	if err := w.try(partition, e.key, value); err != nil {
+	if w.pausesFor(w.try(partition, e.key, value)); w.IntN(16) == 0 {
+		w.flush()
+	}
+}
+
+// flush commits, unless the table pauses.
+func (w *world) flush() {
+	if result, err := w.apply(); !w.paused && !w.pausesFor(err) {
+		w.adopt(result)
+	}
+}
+
+func (w *world) pausesFor(err error) bool {
+	if w.paused = err != nil; w.paused && !w.mayPause {
 		w.t.Fatalf("entry %d of %d: %v", w.next, w.furthest, err)
 	}
-	if w.IntN(16) == 0 {
-		w.commit()
-	}
+	return w.paused
 }
 
 // write inserts or updates a row. Row 0 gets no other change, and has no null.
@@ -292,7 +312,9 @@ func (w *world) migrate() {
 		w.statement("ALTER", "ALTER TABLE orders DROP %s", c.name)
 		w.dropped, w.columns = append(w.dropped, c.name), slices.Delete(w.columns, i, i+1)
 	case kind == 3 && c.name != "n":
-		name = fmt.Sprint("r", w.serial)
+		if name = fmt.Sprint("r", w.serial); c.name[0] == 'r' {
+			w.renamedAgain = len(w.log) + 1
+		}
 		w.statement("ALTER", "ALTER TABLE orders RENAME COLUMN %s TO %s", c.name, name)
 		for _, row := range w.rows {
 			row[name] = row[c.name]
@@ -307,15 +329,13 @@ func (w *world) migrate() {
 	case kind == 6 && w.connector != "canal":
 		w.tell("%d: more partitions", len(w.log))
 		w.options.Partitions++
-		w.commit()
+		w.flush()
 	case kind >= 7 && w.connector != "shards":
 		if w.statement("TRUNCATE", "TRUNCATE orders"); w.connector != "canal" {
 			w.log = append(w.log, w.envelope("t", "false", 0, nil, nil))
 		}
 		clear(w.rows)
-		if w.ms++; kind == 8 && w.options.Partitions == 1 {
-			w.addComputed()
-		}
+		w.ms++
 	}
 	w.write(0)
 	if w.ms++; w.IntN(2) == 0 {
@@ -355,13 +375,10 @@ func (w *world) breakAndRebuild() {
 	blocking := w.connector != "shards" && w.IntN(2) == 0
 	w.tell("%d: rebuild, blocking: %t", len(w.log), blocking)
 	w.rebuild()
-	w.paused = false
+	w.paused, w.mayPause, w.rebuilt = false, false, len(w.log)
 	w.ms++
 	if w.restart(); w.IntN(2) == 0 {
 		w.live()
-	}
-	if w.connector != "canal" && w.options.Partitions == 1 && w.IntN(3) == 0 {
-		w.changeUnsent()
 	}
 	w.ms++
 	ids := slices.Sorted(maps.Keys(w.rows))
@@ -382,11 +399,12 @@ func (w *world) breakAndRebuild() {
 	}
 	w.ms++
 	w.send(len(w.log))
-	w.publish()
+	if w.flush(); !w.paused {
+		w.publish()
+	}
 }
 
 func (w *world) compare() {
-	w.commit()
 	columns := []typed.Field{w.table.Schema.Fields[w.table.Schema.Index("id")]}
 	for _, c := range w.columns {
 		columns = append(columns, w.table.Schema.Fields[w.table.Schema.Index(c.name)])

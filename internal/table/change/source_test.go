@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"ottla/internal/objstore"
-	"ottla/internal/table/rows"
 )
 
 // A database imitates Debezium's connector for PostgreSQL with REPLICA IDENTITY FULL.
@@ -256,25 +255,11 @@ func TestPostgresValues(t *testing.T) {
 		field("at", `"type":"array","items":{"type":"string","name":"io.debezium.time.ZonedTimestamp"}`)+field("tags", textType))
 	d.send("c", 1, "", `"day":2146033979,"at":["-infinity","infinity"],"tags":"{}"`)
 	d.commit()
-	d.send("u", 1, "-", fmt.Sprintf(`"day":2146033979,"at":["-infinity","infinity"],"tags":%q`, placeholderHstore))
+	d.send("u", 1, "-", fmt.Sprintf(`"day":2146033979,"at":["-infinity","infinity"],"tags":%q`, `{"`+placeholder+`":"`+placeholder+`"}`))
 	d.expect(`{id: 1, day: 9999-12-31, at: [0001-01-01T00:00:00Z, 9999-12-31T23:59:59.999999Z], tags: "{}"}`)
-	if got := d.table.State.Warnings(false, 1); !slices.Equal(got, []string{warnOldRows}) {
-		t.Errorf("the warnings are %q", got)
-	}
-}
-
-func TestSampleWarnings(t *testing.T) {
-	d := newDatabase(t, onePartitionOnly, field("v", intType))
-	for want, m := range map[string]message{
-		warnOldRows + warnTruncations: d.message("u", 1, "-", `"v":1`), warnTruncations: d.message("u", 1, `"v":2`, `"v":1`), "": d.message("t", 0, "", ""),
-	} {
-		sample := []rows.Record{{Key: []byte(m.key), Value: []byte(m.value)}}
-		if got := strings.Join(SampleWarnings(t.Context(), d.format, sample, 3), ""); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-	if got := SampleWarnings(t.Context(), Canal(""), nil, 3); !slices.Equal(got, []string{warnPartitions}) {
-		t.Errorf("Canal: %q", got)
+	d.send("u", 1, `"day":2146033979,"at":["-infinity","infinity"],"tags":"{}"`, `"day":1`)
+	if d.commit(); !d.table.State.LacksOldRows() {
+		t.Error("a complete old row has excused the earlier update")
 	}
 }
 
@@ -339,25 +324,6 @@ func TestCanalInOnePartition(t *testing.T) {
 		h.expect(`{id: 1, price: 300, state: "New"}`, `{id: 2, price: 400, state: "paid"}`, `{id: 3, price: 300, state: "New"}`)
 		h.add("", row("UPDATE", 4, one, `[{"id":"1","price":"7","state":"paid"}]`, `[{"state":"New"}]`))
 		h.differs(`"price"`)
-	}
-}
-
-func TestEmptyTableTakesAnyColumn(t *testing.T) {
-	h := newHarnessWith(t, Canal(""), onePartitionOnly)
-	h.add("", wrote("INSERT", 1, 1, 7).message)
-	h.add("", ddl("TRUNCATE", 2, "TRUNCATE orders"))
-	h.add("", ddl("ALTER", 3, "ALTER TABLE orders ADD made datetime DEFAULT now()"))
-	h.refuses("", ddl("RENAME", 4, "RENAME TABLE loaded TO orders"), "replaced")
-	h.expect()
-}
-
-func TestCanalMovesManyOlderKeys(t *testing.T) {
-	h := newHarnessWith(t, Canal(""), onePartitionOnly)
-	for id := range 2 * maxMoves {
-		h.add("", moved(1, id, 10_000+id, 7).message)
-	}
-	if h.commit(); h.files[0].Rows != 2*maxMoves {
-		t.Errorf("the table has %+v", h.files)
 	}
 }
 

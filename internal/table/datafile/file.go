@@ -11,6 +11,15 @@ type File struct {
 	Bytes    int64
 	// Columns has the statistics of primitive columns, by field id. Any column may be missing.
 	Columns map[int]Stats
+
+	// Only other engines give a file the following.
+
+	// Deletes are the position delete files that may name some of its Rows.
+	Deletes []File
+	// Repartitioned says that it has another partition spec than ottla's files, and so no Day.
+	Repartitioned bool
+	// Unreadable says why a [Reader] cannot tell its rows, in a clause; empty if it can.
+	Unreadable string
 }
 
 // A Day is the partition of a file. It is zero in an unpartitioned table, and for the partition of

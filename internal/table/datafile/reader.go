@@ -23,21 +23,38 @@ const (
 	smallFileBytes = 1 << 20 // Up to this size, one request reads the whole file.
 )
 
-// A Reader reads the rows of a data file in order. Whatever the file's size, it holds about 4 MiB,
-// and one page and one dictionary for each column that it reads. It is for one goroutine.
+// A Reader reads the rows of a data file in order, without those that [File.Deletes] name. It holds
+// about 4 MiB, one page and one dictionary for each column that it reads, and for deletes a bit for
+// each row. It is for one goroutine.
 type Reader struct {
 	location string
 	object   *object
 	root     *assembler
 	groups   []parquet.RowGroup // those not yet begun
 	left     int64              // rows of the current group
+	position int64              // of the next row in the file
+	deleted  positions
 	arena    typed.Arena
 }
 
 // Open returns a Reader of a file's rows as values of schema. It matches fields by id, and reads
 // only their columns. Fields that the file lacks are null, and narrower types are widened. ctx
 // applies until the Reader is closed.
-func Open(ctx context.Context, dir Dir, f File, schema typed.Type) (_ *Reader, err error) {
+func Open(ctx context.Context, dir Dir, f File, schema typed.Type) (*Reader, error) {
+	if f.Unreadable != "" {
+		return nil, fmt.Errorf("%w %s: %s", ErrUnreadable, f.Location, f.Unreadable)
+	}
+	r, err := open(ctx, dir, f, schema) // It verifies f.Rows.
+	if err == nil {
+		r.deleted, err = deletedRows(ctx, dir, f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func open(ctx context.Context, dir Dir, f File, schema typed.Type) (_ *Reader, err error) {
 	name, err := dir.Name(f.Location)
 	if err != nil {
 		return nil, err
@@ -98,7 +115,16 @@ func (r *Reader) Next() (typed.Value, error) {
 }
 
 // next returns null at the end.
-func (r *Reader) next() (row typed.Value, err error) {
+func (r *Reader) next() (typed.Value, error) {
+	for {
+		row, err := r.nextStored()
+		if r.position++; err != nil || !row.Valid || !r.deleted.has(r.position-1) {
+			return row, err
+		}
+	}
+}
+
+func (r *Reader) nextStored() (row typed.Value, err error) {
 	defer r.classify(&err)
 	for r.left == 0 {
 		for _, c := range r.root.cursors {

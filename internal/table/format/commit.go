@@ -32,7 +32,18 @@ type Commit struct {
 	unstages   bool // removes the stage
 	properties map[string]string
 	expired    []int64
+	probe      any // an update that only an external catalog gets; see probe.go
 }
+
+type object = map[string]any
+
+type setRef struct {
+	Action string `json:"action"`
+	Name   string `json:"ref-name"`
+	Ref
+}
+
+func removeRef(name string) object { return object{"action": "remove-snapshot-ref", "ref-name": name} }
 
 // newCommit returns a commit without updates that requires the main branch and schema of base.
 func newCommit(base *Metadata) Commit {
@@ -57,7 +68,6 @@ func Expire(base *Metadata, snapshotIDs []int64) Commit {
 
 // MarshalJSON implements [json.Marshaler].
 func (c Commit) MarshalJSON() ([]byte, error) {
-	type object = map[string]any
 	requirements := []object{
 		{"type": "assert-table-uuid", "uuid": c.uuid},
 		{"type": "assert-current-schema-id", "current-schema-id": c.schemaID},
@@ -78,15 +88,13 @@ func (c Commit) MarshalJSON() ([]byte, error) {
 		}
 	}
 	if c.snapshot != nil {
-		type setRef struct {
-			Action string `json:"action"`
-			Name   string `json:"ref-name"`
-			Ref
-		}
 		updates = append(updates, object{"action": "add-snapshot", "snapshot": c.snapshot}, setRef{"set-snapshot-ref", c.branch(), c.main})
 	}
 	if c.unstages {
-		updates = append(updates, object{"action": "remove-snapshot-ref", "ref-name": stageBranch})
+		updates = append(updates, removeRef(stageBranch))
+	}
+	if c.probe != nil {
+		updates = append(updates, c.probe)
 	}
 	if len(c.properties) > 0 {
 		updates = append(updates, object{"action": "set-properties", "updates": c.properties})

@@ -43,18 +43,18 @@ func toDataFile(spec iceberg.PartitionSpec, f datafile.File) (iceberg.DataFile, 
 	return b.ValueCounts(values).NullValueCounts(nulls).NaNValueCounts(nans).LowerBoundValues(lower).UpperBoundValues(upper).Build(), nil
 }
 
-func fromDataFile(spec iceberg.PartitionSpec, d iceberg.DataFile) (datafile.File, error) {
-	f := datafile.File{Location: d.FilePath(), Rows: d.Count(), Bytes: d.FileSizeBytes(), Columns: map[int]datafile.Stats{}}
+func fromDataFile(d iceberg.DataFile, repartitioned bool) (datafile.File, error) {
+	f := datafile.File{Location: d.FilePath(), Rows: d.Count(), Bytes: d.FileSizeBytes(), Columns: map[int]datafile.Stats{}, Repartitioned: repartitioned}
 	if !strings.EqualFold(string(d.FileFormat()), string(iceberg.ParquetFile)) {
-		return f, fmt.Errorf("%w: %q is not a Parquet file", ErrUnsupported, f.Location)
+		f.Unreadable = "it is not in Parquet"
 	}
-	for _, field := range spec.Fields() {
-		switch day := d.Partition()[field.FieldID].(type) {
-		case nil:
-		case iceberg.Date:
+	for _, value := range d.Partition() { // ottla's spec has one field at most.
+		switch day, isDay := value.(iceberg.Date); {
+		case repartitioned || value == nil:
+		case isDay:
 			f.Day = datafile.Day{Valid: true, Days: int32(day)}
 		default:
-			return f, corrupt(f.Location, fmt.Errorf("its partition is a %T, not a day", day))
+			return f, corrupt(f.Location, fmt.Errorf("its partition is a %T, not a day", value))
 		}
 	}
 	setStats(f.Columns, d.ValueCounts(), func(s *datafile.Stats, n int64) { s.Values = n })

@@ -17,7 +17,7 @@ const (
 	// ownSpecID is the partition spec that the table was created with. ottla keeps writing with
 	// it if another engine changes the default spec.
 	ownSpecID = 0
-	// dayFieldName is unusual because a partition field must not have the name of a column.
+	// dayFieldName must not be the name of a column, so package rows reserves it.
 	dayFieldName = "_ottla_day"
 	dayFieldID   = 1000
 )
@@ -92,19 +92,23 @@ func (m *Metadata) DayColumn() (string, error) {
 }
 
 func (m *Metadata) ownSpec() (spec iceberg.PartitionSpec, dayColumn string, err error) {
-	for _, spec := range m.Specs {
-		if spec.ID() != ownSpecID {
-			continue
-		}
-		if spec.NumFields() == 0 {
-			return spec, "", nil
-		}
-		f := spec.Field(0)
-		if _, byDay := f.Transform.(iceberg.DayTransform); byDay && spec.NumFields() == 1 && len(f.SourceIDs) == 1 {
-			if column, ok := m.currentSchema().FindColumnName(f.SourceIDs[0]); ok {
-				return spec, column, nil
-			}
+	if spec, err = m.spec(ownSpecID); err != nil || spec.NumFields() == 0 {
+		return spec, "", err
+	}
+	f := spec.Field(0)
+	if _, byDay := f.Transform.(iceberg.DayTransform); byDay && spec.NumFields() == 1 && len(f.SourceIDs) == 1 {
+		if column, ok := m.currentSchema().FindColumnName(f.SourceIDs[0]); ok {
+			return spec, column, nil
 		}
 	}
-	return spec, "", fmt.Errorf("%w: the table's first partition spec is missing, or is not by the day of one column", ErrUnsupported)
+	return spec, "", fmt.Errorf("%w: the table's first partition spec is not by the day of one column", ErrUnsupported)
+}
+
+func (m *Metadata) spec(id int) (iceberg.PartitionSpec, error) {
+	for _, spec := range m.Specs {
+		if spec.ID() == id {
+			return spec, nil
+		}
+	}
+	return iceberg.PartitionSpec{}, fmt.Errorf("%w: the table's partition spec %d is missing", ErrUnsupported, id)
 }

@@ -209,6 +209,16 @@ func TestProgress(t *testing.T) {
 	wantError(t, err, ErrConflict)
 }
 
+func TestSnapshotWithoutParent(t *testing.T) {
+	f := newFixture(t)
+	own := f.commit(Change{Progress: "1"})
+	f.commitForeign()
+	f.Current().ParentID = nil
+	equal(t, f.Progress(), Progress{"", "1"}) // The table was replaced.
+	f.apply(Expire(f.Metadata, []int64{own}))
+	equal(t, f.Progress(), Progress{"1", "1"}) // Nessie shows any commit so.
+}
+
 func TestSchemaEvolves(t *testing.T) {
 	f := newFixture(t)
 	schema := must(f.Schema())
@@ -245,20 +255,6 @@ func TestRemovalIsChecked(t *testing.T) {
 	if _, err := f.prepare(Change{Removed: files, Compaction: true}); err == nil {
 		t.Fatal("accepted a compaction that loses rows")
 	}
-
-	s := f.Current()
-	deletes := iceberg.NewManifestFile(2, "s3://b/t/metadata/deletes.avro", 1, 0, s.ID).Content(iceberg.ManifestContentDeletes).AddedFiles(1).Build()
-	var list strings.Builder
-	wantError(t, iceberg.WriteManifestList(2, &list, s.ID, nil, &s.SequenceNumber, 0, append(must(readList(f.ctx, f.dir, s)), deletes)), nil)
-	s.ManifestList = "s3://b/t/metadata/spark.avro"
-	wantError(t, f.dir.Put(f.ctx, s.ManifestList, []byte(list.String())), nil)
-	for range mergeFanIn + 1 { // appends and merges keep the delete files
-		f.commit(Change{Added: f.newFiles(1)})
-	}
-	_, err = f.prepare(Change{Removed: files})
-	wantError(t, err, ErrDeleteFiles)
-	_, err = f.files()
-	wantError(t, err, ErrDeleteFiles)
 }
 
 // An Avro file that ends after its header is valid and empty. A commit on it would lose all rows.

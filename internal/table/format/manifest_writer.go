@@ -23,15 +23,19 @@ const (
 // A manifestWriter writes the manifests of one snapshot.
 type manifestWriter struct {
 	dir        datafile.Dir
-	spec       iceberg.PartitionSpec
+	table      *Metadata
 	schema     *iceberg.Schema
 	snapshotID int64
 }
 
 // apply returns the manifests of the snapshot, the newest first. It consumes list, the parent's.
-func (w manifestWriter) apply(ctx context.Context, list []iceberg.ManifestFile, c Change) ([]iceberg.ManifestFile, error) {
+func (w manifestWriter) apply(ctx context.Context, list []iceberg.ManifestFile, c Change, dangling []liveFile) ([]iceberg.ManifestFile, error) {
 	list = slices.DeleteFunc(list, func(m iceberg.ManifestFile) bool { return liveFiles(m) == 0 })
-	if err := w.remove(ctx, list, c.Removed); err != nil {
+	removed := slices.Clip(c.Removed)
+	for _, d := range dangling {
+		removed = append(removed, d.File)
+	}
+	if err := w.remove(ctx, list, removed); err != nil {
 		return nil, err
 	}
 	if group := w.fullTier(list); group != nil {
@@ -54,13 +58,7 @@ func (w manifestWriter) apply(ctx context.Context, list []iceberg.ManifestFile, 
 
 // remove replaces, in list, each manifest that has one of the files.
 func (w manifestWriter) remove(ctx context.Context, list []iceberg.ManifestFile, files []datafile.File) error {
-	if len(files) > 0 && hasDeleteFiles(list) {
-		return ErrDeleteFiles
-	}
-	pending := make(map[string]datafile.Day, len(files))
-	for _, f := range files {
-		pending[f.Location] = f.Day
-	}
+	pending := daysByLocation(files)
 	for i, manifest := range list {
 		found, err := w.hasAny(ctx, manifest, pending)
 		if found {
@@ -78,8 +76,16 @@ func (w manifestWriter) remove(ctx context.Context, list []iceberg.ManifestFile,
 	return nil
 }
 
+func daysByLocation(files []datafile.File) map[string]datafile.Day {
+	days := make(map[string]datafile.Day, len(files))
+	for _, f := range files {
+		days[f.Location] = f.Day
+	}
+	return days
+}
+
 func (w manifestWriter) hasAny(ctx context.Context, manifest iceberg.ManifestFile, files map[string]datafile.Day) (bool, error) {
-	if !rewritable(manifest) || !coversAny(manifest, files) {
+	if !coversAny(manifest, files) {
 		return false, nil
 	}
 	for entry, err := range liveEntries(ctx, w.dir, manifest) {
@@ -93,14 +99,14 @@ func (w manifestWriter) hasAny(ctx context.Context, manifest iceberg.ManifestFil
 	return false, nil
 }
 
-func rewritable(m iceberg.ManifestFile) bool {
+func mergeable(m iceberg.ManifestFile) bool {
 	return m.ManifestContent() == iceberg.ManifestContentData && m.PartitionSpecID() == ownSpecID
 }
 
 // coversAny reports whether the manifest's range of days allows it to have one of the files.
 func coversAny(m iceberg.ManifestFile, files map[string]datafile.Day) bool {
 	var first, last datafile.Day
-	if summaries := m.Partitions(); len(summaries) == 1 {
+	if summaries := m.Partitions(); len(summaries) == 1 && m.PartitionSpecID() == ownSpecID {
 		first, last = dayOfBound(summaries[0].LowerBound), dayOfBound(summaries[0].UpperBound)
 	}
 	for _, day := range files {
@@ -123,7 +129,7 @@ func dayOfBound(bound *[]byte) datafile.Day {
 func (w manifestWriter) fullTier(list []iceberg.ManifestFile) []iceberg.ManifestFile {
 	tiers := map[int][]iceberg.ManifestFile{}
 	for _, m := range list {
-		if !rewritable(m) || m.SnapshotID() == w.snapshotID || m.Length() >= fullManifestBytes {
+		if !mergeable(m) || m.SnapshotID() == w.snapshotID || m.Length() >= fullManifestBytes {
 			continue
 		}
 		tier := 0
@@ -137,10 +143,14 @@ func (w manifestWriter) fullTier(list []iceberg.ManifestFile) []iceberg.Manifest
 	return nil
 }
 
-// rewrite copies the live entries of manifests into one, with their sequence numbers. It marks the
-// files in removed as deleted, and takes them out of that map.
+// rewrite copies the live entries of manifests, which have the same spec and content, into one with
+// their sequence numbers. It marks the files in removed as deleted, and takes them out of that map.
 func (w manifestWriter) rewrite(ctx context.Context, manifests []iceberg.ManifestFile, removed map[string]datafile.Day) (iceberg.ManifestFile, error) {
-	return w.write(ctx, func(out *iceberg.ManifestWriter) error {
+	spec, err := w.table.spec(int(manifests[0].PartitionSpecID()))
+	if err != nil {
+		return nil, err
+	}
+	return w.write(ctx, spec, manifests[0].ManifestContent(), func(out *iceberg.ManifestWriter) error {
 		for _, manifest := range manifests {
 			for entry, err := range liveEntries(ctx, w.dir, manifest) {
 				if err != nil {
@@ -161,9 +171,13 @@ func (w manifestWriter) rewrite(ctx context.Context, manifests []iceberg.Manifes
 }
 
 func (w manifestWriter) add(ctx context.Context, files []datafile.File) (iceberg.ManifestFile, error) {
-	return w.write(ctx, func(out *iceberg.ManifestWriter) error {
+	spec, _, err := w.table.ownSpec()
+	if err != nil {
+		return nil, err
+	}
+	return w.write(ctx, spec, iceberg.ManifestContentData, func(out *iceberg.ManifestWriter) error {
 		for _, f := range files {
-			d, err := toDataFile(w.spec, f)
+			d, err := toDataFile(spec, f)
 			if err != nil {
 				return err
 			}
@@ -175,9 +189,9 @@ func (w manifestWriter) add(ctx context.Context, files []datafile.File) (iceberg
 	})
 }
 
-func (w manifestWriter) write(ctx context.Context, fill func(*iceberg.ManifestWriter) error) (iceberg.ManifestFile, error) {
+func (w manifestWriter) write(ctx context.Context, spec iceberg.PartitionSpec, content iceberg.ManifestContent, fill func(*iceberg.ManifestWriter) error) (iceberg.ManifestFile, error) {
 	var b bytes.Buffer
-	out, err := iceberg.NewManifestWriter(formatVersion, &b, w.spec, w.schema, w.snapshotID)
+	out, err := iceberg.NewManifestWriter(formatVersion, &b, spec, w.schema, w.snapshotID, iceberg.WithManifestWriterContent(content))
 	if err != nil {
 		return nil, fmt.Errorf("begin a manifest: %w", err)
 	}

@@ -30,8 +30,6 @@ var (
 	ErrCorrupt = errors.New("corrupt or incomplete table metadata")
 	// ErrUnsupported means that another engine has given the table a feature that ottla lacks.
 	ErrUnsupported = errors.New("unsupported Iceberg feature")
-	// ErrDeleteFiles means that a rewrite of data files would bring deleted rows back.
-	ErrDeleteFiles = errors.New("the table has delete files: compact it with the engine that wrote them")
 )
 
 const (

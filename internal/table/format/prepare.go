@@ -44,10 +44,10 @@ type Change struct {
 // are orphans.
 //
 // It reads the current manifest list, the manifests that may have removed files, and now and then
-// a few small manifests to merge them. It reads nothing of older snapshots.
+// a few small manifests to merge them. To remove files from a table with delete files, it reads all
+// current manifests. It reads nothing of older snapshots.
 //
 // The error wraps [ErrConflict] if a removed file is not in the table or an added one is too old.
-// It is [ErrDeleteFiles] if files are removed from a table with delete files.
 func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (Commit, error) {
 	now := time.Now()
 	horizon, err := base.nextHorizon(c.Added, now)
@@ -87,7 +87,9 @@ func Prepare(ctx context.Context, dir datafile.Dir, base *Metadata, c Change) (C
 // complete checks the change, and fills in its progress.
 func (c Change) complete(base *Metadata) (Change, error) {
 	added, _ := sum(c.Added)
-	if removed, _ := sum(c.Removed); c.Compaction && added != removed {
+	removed, _ := sum(c.Removed)
+	hasDeletes := slices.ContainsFunc(c.Removed, func(f datafile.File) bool { return len(f.Deletes) > 0 })
+	if c.Compaction && (added > removed || added < removed && !hasDeletes) {
 		return c, fmt.Errorf("a compaction would replace %d rows with %d", removed, added)
 	}
 	if c.Progress == "" {
@@ -101,24 +103,24 @@ func (c Change) complete(base *Metadata) (Change, error) {
 }
 
 func writeSnapshot(ctx context.Context, dir datafile.Dir, base *Metadata, c Change, schema *iceberg.Schema) (*Snapshot, error) {
-	spec, _, err := base.ownSpec()
-	if err != nil {
-		return nil, err
-	}
 	parent := cmp.Or(c.Stage, base).Current()
 	list, err := readList(ctx, dir, parent)
 	if err != nil {
 		return nil, err
 	}
-	w := manifestWriter{dir: dir, spec: spec, schema: schema, snapshotID: 1 + rand.Int64N(math.MaxInt64)}
-	if list, err = w.apply(ctx, list, c); err != nil {
+	dangling, err := danglingDeletes(ctx, dir, list, c.Removed)
+	if err != nil {
+		return nil, err
+	}
+	w := manifestWriter{dir: dir, table: base, schema: schema, snapshotID: 1 + rand.Int64N(math.MaxInt64)}
+	if list, err = w.apply(ctx, list, c, dangling); err != nil {
 		return nil, err
 	}
 	s := &Snapshot{
 		ID:             w.snapshotID,
 		SequenceNumber: base.LastSequenceNumber + 1,
 		TimestampMs:    max(time.Now().UnixMilli(), base.LastUpdatedMs),
-		Summary:        summarize(parent, c, list),
+		Summary:        summarize(parent, c, dangling, list),
 		SchemaID:       new(schema.ID),
 	}
 	if c.Publish {

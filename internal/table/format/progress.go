@@ -24,7 +24,7 @@ type Progress struct {
 func (p Progress) RolledBack() bool { return p.Current != p.Committed }
 
 // Progress returns the writer's position. It misses a rollback only if another engine has then
-// committed, and has expired all earlier snapshots.
+// committed, and has expired all earlier snapshots. It then also misses a replacement of all rows.
 func (m *Metadata) Progress() Progress {
 	p := Progress{Committed: m.Properties[progressKey]}
 	var oldest *Snapshot
@@ -34,9 +34,10 @@ func (m *Metadata) Progress() Progress {
 		}
 		oldest = s
 	}
-	// The property holds only if ottla's last snapshot can be an expired ancestor.
+	// The property holds only if ottla's last snapshot can be an expired ancestor. Nessie shows a
+	// single snapshot, and never its parent.
 	last, ok := number(m.Properties, sequenceKey)
-	if ok && oldest != nil && oldest.ParentID != nil && oldest.SequenceNumber > last {
+	if ok && oldest != nil && (oldest.ParentID != nil || len(m.Snapshots) == 1) && oldest.SequenceNumber > last {
 		p.Current = p.Committed
 	}
 	return p

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 
 	"github.com/apache/iceberg-go"
 
@@ -123,15 +122,8 @@ func liveFiles(m iceberg.ManifestFile) int64 {
 	return int64(m.AddedDataFiles()) + int64(m.ExistingDataFiles())
 }
 
-func hasDeleteFiles(list []iceberg.ManifestFile) bool {
-	return slices.ContainsFunc(list, func(m iceberg.ManifestFile) bool {
-		return m.ManifestContent() == iceberg.ManifestContentDeletes && liveFiles(m) != 0
-	})
-}
-
-// Files yields the data files of the current snapshot, with one manifest in memory at a time. It
-// yields nothing after an error. That is [ErrDeleteFiles] if the data files alone are not the
-// table's rows. It wraps [ErrUnsupported] for a file of another format or partition spec.
+// Files yields the data files of the current snapshot, with one of their manifests in memory at a
+// time. It yields nothing after an error.
 func Files(ctx context.Context, dir datafile.Dir, m *Metadata) iter.Seq2[datafile.File, error] {
 	return func(yield func(datafile.File, error) bool) {
 		if err := eachFile(ctx, dir, m, func(f datafile.File) bool { return yield(f, nil) }); err != nil {
@@ -141,28 +133,20 @@ func Files(ctx context.Context, dir datafile.Dir, m *Metadata) iter.Seq2[datafil
 }
 
 func eachFile(ctx context.Context, dir datafile.Dir, m *Metadata, yield func(datafile.File) bool) error {
-	spec, _, err := m.ownSpec()
-	if err != nil {
+	if _, _, err := m.ownSpec(); err != nil {
 		return err
 	}
 	list, err := readList(ctx, dir, m.Current())
 	if err != nil {
 		return err
 	}
-	if hasDeleteFiles(list) {
-		return ErrDeleteFiles
+	deletes, err := readDeletes(ctx, dir, list)
+	if err != nil {
+		return err
 	}
-	for _, manifest := range list {
-		for entry, err := range liveEntries(ctx, dir, manifest) {
-			if err != nil {
-				return err
-			}
-			if manifest.PartitionSpecID() != ownSpecID {
-				return fmt.Errorf("%w: another engine has repartitioned %q", ErrUnsupported, entry.DataFile().FilePath())
-			}
-			if f, err := fromDataFile(spec, entry.DataFile()); err != nil || !yield(f) {
-				return err
-			}
+	for f, err := range liveFilesOf(ctx, dir, list, iceberg.ManifestContentData) {
+		if err != nil || !yield(deletes.attach(f)) {
+			return err
 		}
 	}
 	return nil

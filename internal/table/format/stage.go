@@ -17,6 +17,12 @@ const (
 	stageMaxAge = time.Minute // of its snapshots, which nobody queries
 )
 
+// HasStage reports whether the table has a stage, which shows that its catalog keeps branches.
+func (m *Metadata) HasStage() bool {
+	_, ok := m.Refs[stageBranch]
+	return ok
+}
+
 // StageProgress returns the [Change.Progress] of the stage; "" if the table has none.
 func (m *Metadata) StageProgress() string {
 	if ref, ok := m.Refs[stageBranch]; ok {

@@ -48,7 +48,7 @@ func sum(files []datafile.File) (rows, bytes int64) {
 }
 
 // summarize returns the summary of the snapshot that has the manifests in list. parent may be nil.
-func summarize(parent *Snapshot, c Change, list []iceberg.ManifestFile) map[string]string {
+func summarize(parent *Snapshot, c Change, dangling []liveFile, list []iceberg.ManifestFile) map[string]string {
 	total := count(list)
 	addedRows, addedBytes := sum(c.Added)
 	removedRows, removedBytes := sum(c.Removed)
@@ -67,8 +67,16 @@ func summarize(parent *Snapshot, c Change, list []iceberg.ManifestFile) map[stri
 		summary["deleted-records"] = decimal(removedRows)
 		summary["removed-files-size"] = decimal(removedBytes)
 	}
+	deletes := map[iceberg.ManifestEntryContent]int64{}
+	for _, d := range dangling {
+		deletes[d.content], removedBytes = deletes[d.content]+d.Rows, removedBytes+d.Bytes
+	}
 	// A manifest list lacks these totals, so they are known only if the parent has them.
-	for key, delta := range map[string]int64{totalFilesSize: addedBytes - removedBytes, "total-position-deletes": 0, "total-equality-deletes": 0} {
+	for key, delta := range map[string]int64{
+		totalFilesSize:           addedBytes - removedBytes,
+		"total-position-deletes": -deletes[iceberg.EntryContentPosDeletes],
+		"total-equality-deletes": -deletes[iceberg.EntryContentEqDeletes],
+	} {
 		if parent == nil {
 			summary[key] = decimal(delta)
 		} else if n, ok := number(parent.Summary, key); ok {

@@ -117,9 +117,6 @@ func (s *Set) emit(ctx context.Context, key string, e *entry, stored typed.Value
 	}
 	e.found = true
 	s.arena.Reset()
-	if e.first != nil && stored.Valid && s.Displaced != nil {
-		s.Displaced(stored, datafile.Unpack(e.first, &s.arena))
-	}
 	row := s.resolve(key, e, stored)
 	if !row.Valid {
 		return nil

@@ -2,8 +2,8 @@
 // and [Set.Apply] applies it by copy-on-write. [Compact] merges small files.
 //
 // Both stream their files, so their memory does not depend on the table's rows. Neither needs
-// sorted or disjoint files, or statistics; these only save work. Both ignore delete files, so the
-// caller must not use them on a table that has any.
+// sorted or disjoint files, or statistics; these only save work. Both leave out the rows that a
+// file's position deletes name.
 package merge
 
 import (
@@ -25,9 +25,6 @@ const entryBytes = 200
 //
 // The schema may evolve while a Set fills, if fields are only appended or widened.
 type Set struct {
-	// Displaced, if set, is called for each [Set.Insert] of a key that has a row. For a stored row,
-	// each Apply calls it before the key's conditions. It must not keep the rows.
-	Displaced func(old, inserted typed.Value)
 	// Admit, if set, is called by each Apply for each key that has a tag, with the key's encoding.
 	// The stored row stays unless it returns true. A missing or deleted row is null.
 	Admit func(key string, tag any, stored, changed typed.Value) bool
@@ -50,19 +47,12 @@ type Rewrite struct {
 }
 
 type entry struct {
-	tag        any
-	row        []byte // packed; nil for a delete
-	keep       []int  // the columns of row that take their value from the stored row
-	conditions []Condition
-	first      []byte // packed; the row of the first change, if that is an Insert
-	only       bool   // row is still first
-	replaces   bool   // false if the key has only conditions
-	found      bool   // whether the running Apply has met the key in a file
+	tag      any
+	row      []byte // packed; nil for a delete
+	keep     []int  // the columns of row that take their value from the stored row
+	replaces bool   // false if the key has only a tag
+	found    bool   // whether the running Apply has met the key in a file
 }
-
-// A Condition decides whether a key's row is deleted. The row may be null, or lack fields at its
-// end.
-type Condition func(row typed.Value) bool
 
 // NewSet returns an empty Set. keyIDs are the field ids of primitive, top-level columns.
 func NewSet(schema typed.Type, keyIDs []int) (*Set, error) {
@@ -92,29 +82,8 @@ func (s *Set) Upsert(row typed.Value, keep []int) {
 	s.replace(e, s.pack(row), keep)
 }
 
-// Insert is an upsert of a key that should have no row. See [Set.Displaced].
-func (s *Set) Insert(row typed.Value) {
-	e := s.entry(row)
-	if e.row != nil && s.Displaced != nil {
-		s.arena.Reset()
-		s.Displaced(datafile.Unpack(e.row, &s.arena), row)
-	}
-	first := !e.replaces
-	if s.replace(e, s.pack(row), nil); first {
-		e.first, e.only = e.row, true
-	}
-}
-
 // Delete removes the row that has the key of row. The other columns do not matter.
 func (s *Set) Delete(row typed.Value) { s.replace(s.entry(row), nil, nil) }
-
-// DeleteIf is a delete whose order among the other changes of its key is unknown. Apply evaluates
-// every condition once, on the row that results from all upserts and deletes, also later ones.
-func (s *Set) DeleteIf(row typed.Value, holds Condition) {
-	e := s.entry(row)
-	e.conditions = append(e.conditions, holds)
-	s.bytes += entryBytes
-}
 
 // Row returns the last change of a key, in a; null for a delete, or if there is none.
 func (s *Set) Row(key typed.Value, a *typed.Arena) typed.Value {
@@ -161,28 +130,16 @@ func (s *Set) pack(row typed.Value) []byte {
 
 func (s *Set) replace(e *entry, row []byte, keep []int) {
 	s.bytes += int64(cap(row) - cap(e.row) + 8*(cap(keep)-cap(e.keep)))
-	if e.only {
-		s.bytes, e.only = s.bytes+int64(cap(e.first)), false
-	}
 	e.row, e.keep, e.replaces = row, keep, true
 }
 
 // resolve returns the new row of e's key, given the stored one. Null stands for no row.
 func (s *Set) resolve(key string, e *entry, stored typed.Value) typed.Value {
-	row := stored
-	if e.replaces {
-		changed := inherit(datafile.Unpack(e.row, &s.arena), stored, e.keep, &s.arena)
-		if e.tag == nil || s.Admit == nil || s.Admit(key, e.tag, stored, changed) {
-			row = changed
-		}
+	changed := inherit(datafile.Unpack(e.row, &s.arena), stored, e.keep, &s.arena)
+	if !e.replaces || e.tag != nil && s.Admit != nil && !s.Admit(key, e.tag, stored, changed) {
+		return stored
 	}
-	result := row
-	for _, holds := range e.conditions {
-		if holds(row) {
-			result = typed.Value{}
-		}
-	}
-	return result
+	return changed
 }
 
 // inherit returns row, with the columns in keep from old.

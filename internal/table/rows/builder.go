@@ -97,6 +97,10 @@ type plan struct {
 
 // NewBuilder returns a builder for a table with a schema and a last-column-id.
 func NewBuilder(d *Decoder, table typed.Type, lastID int) *Builder {
+	if i := table.Index(dayField); i >= 0 { // An older table may have taken the name.
+		table.Fields = slices.Clone(table.Fields)
+		table.Fields[i].Name = namesOf(table.Fields).add(dayField)
+	}
 	return &Builder{decoder: d, table: table, lastID: lastID}
 }
 
@@ -110,7 +114,6 @@ func (b *Builder) Schema() (_ typed.Type, lastID int) { return b.table, b.lastID
 // error wraps [ErrUnavailable], unless another program has altered the table so
 // that not even such a row fits.
 func (b *Builder) Row(ctx context.Context, r *Record, a *typed.Arena) (row typed.Value, evolved bool, err error) {
-	a.Omitted = false
 	datum, err := b.decoder.Value(ctx, r, a)
 	switch {
 	case errors.Is(err, ErrUnavailable):

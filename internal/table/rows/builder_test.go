@@ -131,7 +131,7 @@ func TestValueColumns(t *testing.T) {
 	if key, err := b.decoder.Key(t.Context(), &Record{Key: framed(3, "\x02k")}, new(typed.Arena)); err != nil || string(key.Value.Bytes) != "k" {
 		t.Errorf("the key is %+v, %v", key, err)
 	}
-	if got, want := fmt.Sprint(registry.lookups), "[t-value/1 t-value/2 t-value/3 logs t-value/4 t-value/9 t-key/3]"; got != want {
+	if got, want := fmt.Sprint(registry.lookups), "[t-value/1 t-value/2 t-value/3 logs t-value/4 t-value/9 logs/9 t-key/3]"; got != want {
 		t.Errorf("the lookups were %s, want %s", got, want)
 	}
 }
@@ -260,5 +260,12 @@ func BenchmarkRow(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestColumnYieldsNameOfPartitionField(t *testing.T) {
+	stored := typed.Type{Kind: typed.Struct, Fields: []typed.Field{{Name: dayField, ID: 1, Type: typed.Type{Kind: typed.Long}}}}
+	if got, _ := NewBuilder(nil, stored, 1).Schema(); got.Fields[0].Name != "_ottla_day__2" || got.Fields[0].ID != 1 {
+		t.Errorf("the columns are %+v", got.Fields)
 	}
 }

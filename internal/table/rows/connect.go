@@ -20,17 +20,6 @@ var connectKinds = map[string]typed.Kind{
 	"struct": typed.Struct, "array": typed.List, "map": typed.Map,
 }
 
-// A Declaration is what a schema of Kafka Connect says of a field, beside its type.
-type Declaration struct {
-	Logical    string // the name of the type, such as io.debezium.time.Date
-	Parameters map[string]string
-	Optional   bool
-	HasDefault bool
-	Default    typed.Value // of the field's type; null if it does not decode
-
-	fields map[string]Declaration // of a struct
-}
-
 // connectParser parses JSON that may have its schema, as Kafka Connect's JsonConverter writes it
 // with schemas.enable=true.
 type connectParser struct {
@@ -67,7 +56,7 @@ func (c *connectParser) parse(r *typedjson.Reader, data []byte) (*fastjson.Value
 		plan, declared, err := compileConnect(r, schema, 0)
 		if c.last = (&compiled{err: err}); err == nil {
 			c.last = newCompiled(plan)
-			c.last.declared = declared.fields
+			c.last.declared = declared.Fields
 		}
 		const bytesOfField = 100 // what the cache takes a field for
 		c.schemas.put(string(c.prefix), c.last, countFields(c.last.typ)+len(c.prefix)/bytesOfField)
@@ -89,9 +78,10 @@ func beginsWithSchema(data []byte) bool {
 
 // compileConnect returns a plan that does not replace null with the schema's default: a database
 // has a NULL then. Source: JsonConverter.
-func compileConnect(r *typedjson.Reader, schema *fastjson.Value, depth int) (*typedjson.Plan, Declaration, error) {
-	d := Declaration{Logical: string(schema.GetStringBytes("name")), Optional: schema.GetBool("optional"), Parameters: map[string]string{}}
-	schema.GetObject("parameters").Visit(func(key []byte, v *fastjson.Value) { d.Parameters[string(key)] = string(v.GetStringBytes()) })
+func compileConnect(r *typedjson.Reader, schema *fastjson.Value, depth int) (*typedjson.Plan, typed.Declaration, error) {
+	d := typed.Declaration{Logical: string(schema.GetStringBytes("name")), Optional: schema.GetBool("optional")}
+	parameters := map[string]string{}
+	schema.GetObject("parameters").Visit(func(key []byte, v *fastjson.Value) { parameters[string(key)] = string(v.GetStringBytes()) })
 	if depth > maxConnectDepth {
 		return nil, d, fmt.Errorf("the schema is nested more than %d deep", maxConnectDepth)
 	}
@@ -107,14 +97,14 @@ func compileConnect(r *typedjson.Reader, schema *fastjson.Value, depth int) (*ty
 	case typed.Map:
 		plan, err = compileConnectMap(r, schema, depth)
 	case typed.Struct:
-		plan, d.fields, err = compileConnectStruct(r, schema, depth)
+		plan, d.Fields, err = compileConnectStruct(r, schema, depth)
 	default:
 		plan = typedjson.Scalar(typed.Type{Kind: kind})
 	}
 	if err != nil {
 		return nil, d, err
 	}
-	if logical, ok := typed.Connect(d.Logical, d.Parameters, plan.Type()); ok {
+	if logical, ok := typed.Connect(d.Logical, parameters, plan.Type()); ok {
 		plan = plan.As(logical, d.Logical == typed.ConnectDecimal) // A number is from decimal.format=NUMERIC.
 	}
 	if j := schema.Get("default"); j != nil && j.Type() != fastjson.TypeNull {
@@ -141,10 +131,10 @@ func compileConnectMap(r *typedjson.Reader, schema *fastjson.Value, depth int) (
 	return typedjson.Map(key, value), nil
 }
 
-func compileConnectStruct(r *typedjson.Reader, schema *fastjson.Value, depth int) (*typedjson.Plan, map[string]Declaration, error) {
+func compileConnectStruct(r *typedjson.Reader, schema *fastjson.Value, depth int) (*typedjson.Plan, map[string]typed.Declaration, error) {
 	var fields []typed.Field
 	var parts []*typedjson.Plan
-	declarations := map[string]Declaration{}
+	declarations := map[string]typed.Declaration{}
 	for _, f := range schema.GetArray("fields") {
 		part, declared, err := compileConnect(r, f, depth+1)
 		if err != nil {

@@ -90,16 +90,24 @@ type compiled struct {
 	typ typed.Type
 	err error // why there is no Decoder
 
-	plan     *typedjson.Plan        // for JSON; in another format it is nil until it is needed
-	isJSON   bool                   // plan is the Decoder
-	extended typed.Type             // see extendedType
-	declared map[string]Declaration // of the fields, if the schema is Kafka Connect's
+	plan     *typedjson.Plan              // for JSON; in another format it is nil until it is needed
+	isJSON   bool                         // plan is the Decoder
+	extended typed.Type                   // see extendedType
+	declared map[string]typed.Declaration // see declarations
 }
 
 func newCompiled(d typed.Decoder) *compiled {
 	c := &compiled{Decoder: d, typ: d.Type()}
 	c.plan, c.isJSON = d.(*typedjson.Plan)
 	return c
+}
+
+// declarations returns those of the fields; nil in Protobuf and JSON Schema.
+func (c *compiled) declarations() map[string]typed.Declaration {
+	if declarer, ok := c.Decoder.(typed.Declarer); ok && c.declared == nil {
+		c.declared = declarer.Declaration().Fields
+	}
+	return c.declared
 }
 
 // NewDecoder returns a decoder. registry is nil if it is off. Unless subject is
@@ -113,10 +121,11 @@ func NewDecoder(registry table.Schemas, topic, subject string) *Decoder {
 	}
 }
 
-// Value decodes a record's value into a. The result is zero for a tombstone, and for JSON whose
-// payload is null. An error either wraps [ErrUnavailable], or says why the value does not decode.
+// Value decodes a record's value into a, and sets a.Omitted. The result is zero for a tombstone,
+// and for JSON whose payload is null. An error either wraps [ErrUnavailable], or says why the value
+// does not decode.
 func (d *Decoder) Value(ctx context.Context, r *Record, a *typed.Arena) (Datum, error) {
-	if r.Value == nil || d.Values == None {
+	if a.Omitted = false; r.Value == nil || d.Values == None {
 		return Datum{Value: nullable(r.Value)}, nil
 	}
 	p := &d.value
@@ -132,16 +141,6 @@ func (d *Decoder) Value(ctx context.Context, r *Record, a *typed.Arena) (Datum, 
 		return Datum{}, fmt.Errorf("subject %q: %w", p.plainSubject, err)
 	}
 	return datum, nil
-}
-
-// Source returns the schema of a [Datum]'s type, or nil if the Decoder does not have it.
-func (d *Decoder) Source(t *typed.Type) schema.Schema {
-	for key, c := range d.decoders.entries {
-		if t == &c.typ {
-			return key.schema
-		}
-	}
-	return nil
 }
 
 func (d *Decoder) decodeByID(ctx context.Context, p *part, id schema.ID, payload []byte, a *typed.Arena) (Datum, error) {
@@ -180,9 +179,13 @@ func (d *Decoder) decodePayload(ctx context.Context, key schemaKey, payload []by
 		}
 	}
 	c, err := d.compile(found.schema, payload)
-	switch {
-	case err != nil:
+	if err != nil {
 		return Datum{}, err
+	}
+	if key.part == &d.envelope {
+		d.envelopes.declared = c.declarations()
+	}
+	switch {
 	case c.isJSON:
 		text = payload
 	case text == nil:
@@ -216,6 +219,9 @@ func (d *Decoder) find(ctx context.Context, key schemaKey) (foundSchema, error) 
 		found.encode = format != schema.JSON
 	} else {
 		found.schema, found.err = d.registry.Schema(ctx, key.id, key.part.subject)
+		if named := key.part.plainSubject; named != "" && errors.Is(found.err, table.ErrNoSchema) {
+			found.schema, found.err = d.registry.Schema(ctx, key.id, named)
+		}
 	}
 	// A missing subject is waited for. It is no fault of the records, and would spoil them all.
 	if found.err != nil && (plain || !errors.Is(found.err, table.ErrNoSchema)) {

@@ -33,7 +33,7 @@ type envelopes struct {
 	// source. A flattened record has no source.
 	types cache[[2]*typed.Type, *typed.Type]
 	// These describe the row of the last envelope.
-	declared map[string]Declaration
+	declared map[string]typed.Declaration
 	inferred *typed.Type
 	absent   []int
 }
@@ -67,7 +67,7 @@ func (d *Decoder) Envelope(ctx context.Context, r *Record, a *typed.Arena) (Datu
 		datum, err = d.inferred(&d.envelope).read(&d.reader, plain, a)
 		d.envelopes.inferred = datum.Type
 	case err == nil && IsEnvelope(datum.Type):
-		d.envelopes.declared = d.envelopes.declared[afterField].fields
+		d.envelopes.declared = d.envelopes.declared[afterField].Fields
 		return datum, nil
 	}
 	switch {
@@ -79,18 +79,9 @@ func (d *Decoder) Envelope(ctx context.Context, r *Record, a *typed.Arena) (Datu
 	return d.wrap(datum, a), nil
 }
 
-// Declarations returns those of the last envelope's columns, by name. It is nil if that had a
-// schema id: see [Decoder.Source]. Without a schema, each column is optional and has no default.
-func (d *Decoder) Declarations() map[string]Declaration {
-	if d.envelopes.inferred == nil {
-		return d.envelopes.declared
-	}
-	declared := map[string]Declaration{}
-	for _, f := range d.envelopes.inferred.Fields {
-		declared[f.Name] = Declaration{Optional: true}
-	}
-	return declared
-}
+// Declarations returns those of the last envelope's columns, by name. It is nil for Protobuf and
+// JSON Schema, and without a schema.
+func (d *Decoder) Declarations() map[string]typed.Declaration { return d.envelopes.declared }
 
 // Key decodes the key of a record of Debezium, like [Decoder.Envelope]. It is null or has a type.
 func (d *Decoder) Key(ctx context.Context, r *Record, a *typed.Arena) (Datum, error) {
@@ -119,7 +110,11 @@ func (d *Decoder) decodeStrict(ctx context.Context, p *part, data, header []byte
 		return Datum{}, nil, nil
 	}
 	if id, payload, hasID := split(data, header, a); hasID {
+		a.Omitted = false
 		datum, err := d.decodeByID(ctx, p, id, payload, a)
+		if err == nil && a.Omitted {
+			err = fmt.Errorf("schema %v does not declare all of its fields", id)
+		}
 		return datum, nil, err
 	}
 	payload, c, err := p.connect.parse(&d.reader, data)

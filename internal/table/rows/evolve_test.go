@@ -36,16 +36,17 @@ func TestEvolve(t *testing.T) {
 		return versions
 	}
 	for want, versions := range map[string][]typed.Type{
-		"a: long":                                   a(narrow, wide, narrow),
-		"a: double":                                 a(typed.Float, typed.Double),
-		"a: long, a__2: string":                     a(narrow, typed.String, wide, typed.String),
-		"a: decimal(9, 2), a__2: decimal(9, 3)":     a(typed.DecimalOf(5, 2), typed.DecimalOf(9, 2), typed.DecimalOf(9, 3)),
-		"a: list<struct<x: int, y: int>>":           a(typed.ListOf(structOf("x", narrow)), typed.ListOf(structOf("y", narrow))),
-		"a: map<int, long>, a__2: map<long, int>":   a(typed.MapOf(narrow, narrow), typed.MapOf(narrow, wide), typed.MapOf(wide, narrow)),
-		"a: int, a__2: long":                        {structOf("a", narrow, "a", wide)},
-		"id: int, ID__2: long":                      {structOf("id", narrow, "ID", narrow), structOf("ID", wide)},
-		"a: string, a__2: int, a__2__2: int":        append(a(typed.String, narrow), structOf("a__2", narrow)),
-		"log__level: int, _: int, _deleted__2: int": {structOf("log.level", narrow, "", narrow, "_deleted", narrow)},
+		"a: long":                                     a(narrow, wide, narrow),
+		"a: double":                                   a(typed.Float, typed.Double),
+		"a: long, a__2: string":                       a(narrow, typed.String, wide, typed.String),
+		"a: decimal(9, 2), a__2: decimal(9, 3)":       a(typed.DecimalOf(5, 2), typed.DecimalOf(9, 2), typed.DecimalOf(9, 3)),
+		"a: list<struct<x: int, y: int>>":             a(typed.ListOf(structOf("x", narrow)), typed.ListOf(structOf("y", narrow))),
+		"a: map<int, long>, a__2: map<long, int>":     a(typed.MapOf(narrow, narrow), typed.MapOf(narrow, wide), typed.MapOf(wide, narrow)),
+		"a: int, a__2: long":                          {structOf("a", narrow, "a", wide)},
+		"id: int, ID__2: long":                        {structOf("id", narrow, "ID", narrow), structOf("ID", wide)},
+		"a: string, a__2: int, a__2__2: int":          append(a(typed.String, narrow), structOf("a__2", narrow)),
+		"_ottla_day__2: int, $path__2: int, $id: int": {structOf("_ottla_day", narrow, "$path", narrow, "$id", narrow)},
+		"log__level: int, _: int, _deleted__2: int":   {structOf("log.level", narrow, "", narrow, "_deleted", narrow)},
 	} {
 		var table typed.Type
 		var lastID int

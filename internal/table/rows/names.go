@@ -19,11 +19,18 @@ const separator = "__"
 // table's schema repeats them.
 const maxTextBytes = 240
 
-// metadataColumns are the names that Iceberg reserves (its class MetadataColumns).
-// Spark refuses to read a top-level column of such a name.
-var metadataColumns = []string{
+// dayField names the partition field of an append table.
+const dayField = "_ottla_day"
+
+// reservedNames would keep an engine from reading the table.
+var reservedNames = []string{
+	dayField, // Iceberg's Java library refuses the metadata.
+	// Iceberg's class MetadataColumns, which Spark goes by.
 	"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
 	"_change_type", "_change_ordinal", "_commit_snapshot_id",
+	// The hidden columns of Trino and Presto.
+	"$path", "$partition", "$file_modified_time", "$row_id", "$last_updated_sequence_number",
+	"$data_sequence_number", "$deleted", "$delete_file_path",
 }
 
 // stemOfField replaces dots, since Iceberg cannot tell a column a.b from the field b of a column a.
@@ -56,7 +63,7 @@ func namesOf(columns []typed.Field) nameSet {
 // add returns an unused name for a new column.
 func (s nameSet) add(stem string) string {
 	for name, n := stem, 2; ; name, n = stem+separator+strconv.Itoa(n), n+1 {
-		if lower := strings.ToLower(name); !s[lower] && stemOfColumn(name) == stem && !slices.Contains(metadataColumns, lower) {
+		if lower := strings.ToLower(name); !s[lower] && stemOfColumn(name) == stem && !slices.Contains(reservedNames, lower) {
 			s[lower] = true
 			return name
 		}

@@ -54,6 +54,23 @@ func Read(ctx context.Context, log table.Log, t *table.Definition) (Sample, erro
 	return Sample{Records: r.all, Head: head, Bounds: bounds}, err
 }
 
+// Before returns the last records of a partition below an offset. It leaves out those that are gone
+// or corrupt, since a rebuild is the way past them.
+func Before(ctx context.Context, log table.Log, t *table.Definition, partition int32, end int64) ([]rows.Record, error) {
+	const offsets = 256
+	r := reader{log: log, table: t, buf: make([]byte, fetchBytes), records: offsets, bytes: maxBytes}
+	c := cursor{table.Position{Partition: partition, Offset: max(end-offsets, 0), Epoch: -1}, end}
+	err := r.read(ctx, &c)
+	for gap := new(table.GapError); errors.As(err, &gap) && gap.Start > c.Offset; err = r.read(ctx, &c) {
+		c.Offset = gap.Start
+	}
+	_, diverged := errors.AsType[*table.DivergedError](err)
+	if _, corrupt := errors.AsType[*record.CorruptError](err); corrupt || diverged {
+		err = nil
+	}
+	return r.all, err
+}
+
 type cursor struct {
 	table.Position
 	end int64
@@ -74,7 +91,7 @@ var errEnough = errors.New("the sample has enough records of the partition")
 func (r *reader) read(ctx context.Context, c *cursor) error {
 	lastRecord, lastByte := len(r.all)+r.records, min(r.size+r.bytes, maxBytes)
 	take := func(from record.Record, tooLarge bool) error {
-		if tooLarge || len(r.all) >= lastRecord || r.size >= lastByte {
+		if tooLarge || from.Offset >= c.end || len(r.all) >= lastRecord || r.size >= lastByte {
 			return errEnough
 		}
 		r.add(c.Partition, &from)

@@ -25,16 +25,32 @@ type survey struct {
 	ids        int // begin like a schema id, while the registry is off
 	objects    int // JSON objects without a schema
 	envelopes  int // Debezium's, in any format
+	rows       int // that have fields, envelopes included
 	canal      int
 	// sources has the database.table of Canal's changes.
 	sources map[string]bool
 	// snapshotBegins says that a record is the first of one of Debezium's snapshots.
 	snapshotBegins bool
+	// blindUpdate says that an update of Debezium has no old row.
+	blindUpdate bool
 }
 
-// Warnings returns how a new table would not suit its topic, each with the flag or the connector's
-// setting that fits. They are sentences. registry is nil if it is off.
-func (s Sample) Warnings(ctx context.Context, t *table.Definition, registry table.Schemas) []string {
+// LacksOldRows says why a table of Debezium is inexact.
+const LacksOldRows = "Updates lack their old rows, so the table cannot notice most migrations that change values. " +
+	"Use REPLICA IDENTITY FULL in PostgreSQL, and do not flatten the records. Then rebuild the table."
+
+// OfPartitions returns a warning if a topic has more partitions than suit its table.
+func OfPartitions(spec protocol.TableSpec, partitions int) []string {
+	if spec.Mode != protocol.TableCanal || partitions <= 1 {
+		return nil
+	}
+	return []string{"The topic has several partitions, which Canal's records do not order. " +
+		"So a TRUNCATE or a change of a primary key pauses the table. Let Canal write to a topic with one partition."}
+}
+
+// Survey adds to p how a new table would not suit its topic, each time with the flag or the
+// connector's setting that fits. registry is nil if it is off.
+func (s Sample) Survey(ctx context.Context, t *table.Definition, registry table.Schemas, p *protocol.TablePreview) {
 	v, d := survey{sources: map[string]bool{}}, rows.NewDecoder(registry, t.Spec.Topic, "")
 	d.Values, d.Untyped = rows.Connect, true
 	var arena typed.Arena
@@ -44,8 +60,14 @@ func (s Sample) Warnings(ctx context.Context, t *table.Definition, registry tabl
 		datum, err := d.Value(ctx, &s.Records[i], &arena)
 		v.add(&s.Records[i], datum, err, &reader)
 	}
-	all := []string{v.ofFormat(t.Spec), v.ofSource(t.Spec), v.ofDeleted(t.Spec, s.Bounds)}
-	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
+	warnings := []string{v.ofFormat(t.Spec), v.ofSource(t.Spec), ofDeleted(t.Spec, s.Bounds)}
+	// With several partitions, another one may have lost rows of a snapshot whose first row is
+	// left.
+	p.HasSnapshot = t.Spec.Mode == protocol.TableDebezium && v.snapshotBegins && len(s.Bounds) == 1
+	if t.Spec.Mode == protocol.TableDebezium && (v.blindUpdate || v.rows > v.envelopes) {
+		p.Doubts = append(p.Doubts, LacksOldRows)
+	}
+	p.Warnings = slices.Concat(p.Warnings, slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), OfPartitions(t.Spec, len(s.Bounds)))
 }
 
 func (v *survey) add(r *rows.Record, d rows.Datum, err error, reader *typedjson.Reader) {
@@ -59,7 +81,9 @@ func (v *survey) add(r *rows.Record, d rows.Datum, err error, reader *typedjson.
 		v.unknownIDs++
 	case err != nil:
 	case d.Type != nil:
+		v.rows++
 		v.envelopes += count(rows.IsEnvelope(d.Type))
+		v.blindUpdate = v.blindUpdate || string(member(d, "op").Value.Bytes) == "u" && !member(d, "before").Value.Valid
 		v.sawSnapshot(member(member(d, "source"), "snapshot").Value.Bytes)
 	case hasID:
 		v.ids++
@@ -72,9 +96,11 @@ func (v *survey) add(r *rows.Record, d rows.Datum, err error, reader *typedjson.
 
 func (v *survey) addObject(j *fastjson.Value) {
 	v.objects++
+	v.rows++
 	switch {
 	case rows.IsEnvelopeJSON(j):
 		v.envelopes++
+		v.blindUpdate = v.blindUpdate || string(j.GetStringBytes("op")) == "u" && j.GetObject("before") == nil
 		v.sawSnapshot(j.GetStringBytes("source", "snapshot"))
 	case j.Exists("isDdl") && j.Exists("type"):
 		if v.canal++; !j.GetBool("isDdl") && len(j.GetArray("data")) > 0 {
@@ -153,23 +179,12 @@ func (v *survey) ofSource(spec protocol.TableSpec) string {
 	return ""
 }
 
-// ofDeleted returns a warning about records that a current-state table needs and the topic has
-// deleted, or "".
-func (v *survey) ofDeleted(spec protocol.TableSpec, bounds []table.Bounds) string {
-	var deleted int64
-	for _, b := range bounds {
-		deleted += b.Start
-	}
-	if deleted == 0 || spec.Mode == protocol.TableAppend || v.snapshotBegins {
+// ofDeleted returns a warning if the topic of a last-value table has deleted records, or "".
+func ofDeleted(spec protocol.TableSpec, bounds []table.Bounds) string {
+	deleted := table.Deleted(bounds)
+	if deleted == 0 || spec.Mode != protocol.TableLastValue {
 		return ""
 	}
-	cause := fmt.Sprintf("Retention or a trim has deleted the first %d offsets of the topic", deleted)
-	switch spec.Mode {
-	case protocol.TableDebezium:
-		return cause + ". If they had Debezium's snapshot, the table lacks each row that has not changed since. " +
-			"Have the connector send all rows again, by the signal execute-snapshot or a restart with snapshot.mode=always. cleanup.policy=compact keeps a snapshot."
-	case protocol.TableCanal:
-		return cause + ", so the table lacks each row that has not changed since. Canal takes no snapshots."
-	}
-	return cause + ", so the table lacks each key that has had no record since. cleanup.policy=compact keeps the last record of each key."
+	return fmt.Sprintf("Retention or a trim has deleted the first %d offsets of the topic, so the table lacks each key that has had no record since. "+
+		"cleanup.policy=compact keeps the last record of each key.", deleted)
 }

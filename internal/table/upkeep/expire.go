@@ -44,7 +44,7 @@ type Retention struct {
 // tag, and the recent ancestors of each branch. It also keeps the main branch back to ottla's last
 // snapshot, and recent snapshots on no branch, which may be staged. It expires no branch or tag.
 func Expired(m *format.Metadata, r Retention, now time.Time) []int64 {
-	if !gcEnabled(m) {
+	if !GCEnabled(m) {
 		return nil
 	}
 	keep := map[int64]bool{} // has all snapshots that a branch or tag reaches
@@ -114,7 +114,8 @@ func limit(m *format.Metadata, key string) int64 {
 	return max(n, 1)
 }
 
-func gcEnabled(m *format.Metadata) bool {
+// GCEnabled reports whether the table lets snapshots expire, and files be deleted.
+func GCEnabled(m *format.Metadata) bool {
 	text, ok := m.Properties[gcEnabledKey]
 	return !ok || strings.EqualFold(text, "true")
 }

@@ -28,7 +28,7 @@ const (
 //
 // A file is small if it has less than half of targetBytes. While a day gets new files, only files
 // of similar size are merged, so a row is rewritten a logarithmic number of times. Later all of the
-// day's small files are.
+// day's small files are. Files that another engine has repartitioned keep that layout.
 func SmallFiles(files iter.Seq2[datafile.File, error], targetBytes int64, now time.Time) ([]datafile.File, error) {
 	days := map[datafile.Day][]datafile.File{}
 	candidates := 0
@@ -36,7 +36,7 @@ func SmallFiles(files iter.Seq2[datafile.File, error], targetBytes int64, now ti
 		if err != nil {
 			return nil, err
 		}
-		if f.Bytes >= targetBytes/2 {
+		if f.Bytes >= targetBytes/2 || f.Repartitioned || f.Unreadable != "" {
 			continue
 		}
 		f.Columns = nil

@@ -72,7 +72,7 @@ func settledBefore(m *format.Metadata, cutoff time.Time) func(objstore.Object) b
 
 // sweep deletes the files that m does not need, if mayGo says so.
 func sweep(ctx context.Context, dir datafile.Dir, m *format.Metadata, mayGo func(objstore.Object) bool) (Swept, error) {
-	if !gcEnabled(m) {
+	if !GCEnabled(m) {
 		return Swept{}, nil
 	}
 	orphans, err := findOrphans(ctx, dir, m, mayGo)
@@ -110,10 +110,11 @@ func findOrphans(ctx context.Context, dir datafile.Dir, m *format.Metadata, mayG
 	}
 	var orphans []objstore.Object
 	for o, err := range dir.Store.List(ctx, dir.ListPrefix()) {
-		if err != nil {
+		if err != nil && o.Name == "" {
 			return nil, err
 		}
-		if refs.markListed(o.Name) || len(orphans) == maxDeletions {
+		// An unreadable entry matters only if it hides a referenced file, which is then missing.
+		if err != nil || refs.markListed(o.Name) || len(orphans) == maxDeletions {
 			continue
 		}
 		if mayGo(o) && inOwnDirectory(dir, o.Name) && !neededMetadata(m, o.Name) {

@@ -22,7 +22,8 @@ import (
 type pickyCatalog struct {
 	refusesLocation bool
 	location        string // that it chooses
-	status          int    // of all responses about the table, if it is not 0
+	checksNothing   bool
+	status          int // of all responses about the table, if it is not 0
 	entry           *format.Metadata
 }
 
@@ -41,6 +42,9 @@ func (c *pickyCatalog) RoundTrip(r *http.Request) (*http.Response, error) {
 		c.entry = nil
 	case r.Method == http.MethodGet && c.entry == nil:
 		status = http.StatusNotFound
+	case r.Method == http.MethodPost && c.entry != nil && c.checksNothing:
+	case r.Method == http.MethodPost && c.entry != nil:
+		status = http.StatusConflict
 	case r.Method == http.MethodPost && c.refusesLocation && (asked.Location != "" || c.location == ""):
 		status = http.StatusBadRequest
 	case r.Method == http.MethodPost:
@@ -72,6 +76,7 @@ func TestAdmit(t *testing.T) {
 		"dry run":              {dryRun: true},
 		"chooses in the store": {catalog: pickyCatalog{refusesLocation: true, location: storeURL + "own"}, created: true},
 		"chooses a bucket":     {catalog: pickyCatalog{location: "s3://other/t"}, want: "outside the store", refused: true},
+		"checks no commit":     {catalog: pickyCatalog{checksNothing: true}, want: "records twice", refused: true},
 		"refuses all":          {catalog: pickyCatalog{refusesLocation: true}, want: "400", refused: true},
 		"forbids":              {catalog: pickyCatalog{status: http.StatusForbidden}, dryRun: true, want: "403", refused: true},
 		"is down":              {catalog: pickyCatalog{status: http.StatusServiceUnavailable}, want: "unavailable"},
@@ -80,12 +85,12 @@ func TestAdmit(t *testing.T) {
 			d := c.definition("t")
 			d.Placement.Catalog = "http://127.0.0.1"
 			e := New(table.Host{Stores: oneBucket{c}, HTTP: &http.Client{Transport: &test.catalog}, Logger: slog.New(slog.DiscardHandler)})
-			err := e.Admit(c.t.Context(), d, test.dryRun)
+			_, err := e.Admit(c.t.Context(), d, test.dryRun)
 			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) ||
 				errors.Is(err, table.ErrNotAdmitted) != test.refused || (test.catalog.entry != nil) != test.created {
 				t.Errorf("%s: got %v, with the entry %v", name, err, test.catalog.entry)
 			}
-			if err := e.Admit(c.t.Context(), d, false); test.created && (!errors.Is(err, table.ErrNotAdmitted) || !strings.Contains(err.Error(), "drop that there") || test.catalog.entry == nil) {
+			if _, err := e.Admit(c.t.Context(), d, false); test.created && (!errors.Is(err, table.ErrNotAdmitted) || !strings.Contains(err.Error(), "drop that there") || test.catalog.entry == nil) {
 				t.Errorf("%s, a second time: %v", name, err)
 			}
 		})

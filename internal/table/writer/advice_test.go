@@ -1,7 +1,6 @@
 package writer
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -38,19 +37,6 @@ func (c *cluster) recreate() {
 	c.alter(func(t *table.Definition) { t.Pointer, t.Pause, c.topicDeleted = "", table.Pause{}, false })
 }
 
-// addDeleteFiles does what Spark's DELETE does in a table that merges on read.
-func addDeleteFiles(c *cluster) {
-	c.rewrite(func(m *format.Metadata) {
-		s := m.Current()
-		list := must(iceberg.ReadManifestList(bytes.NewReader(must(format.ReadFile(c.t.Context(), c.dir(), s.ManifestList)))))
-		deletes := iceberg.NewManifestFile(2, m.Location+"/metadata/deletes.avro", 1, 0, s.ID).Content(iceberg.ManifestContentDeletes).AddedFiles(1).Build()
-		var b bytes.Buffer
-		must(0, iceberg.WriteManifestList(2, &b, s.ID, nil, &s.SequenceNumber, 0, append(list, deletes)))
-		s.ManifestList = m.Location + "/metadata/spark.avro"
-		must(0, c.dir().Put(c.t.Context(), s.ManifestList, b.Bytes()))
-	})
-}
-
 // The table has the keys a and b before each incident, and c is written after it.
 func TestAdviceEndsInEqualTable(t *testing.T) {
 	const appended, current = protocol.TableAppend, protocol.TableLastValue
@@ -65,6 +51,10 @@ func TestAdviceEndsInEqualTable(t *testing.T) {
 	}
 	compactA := func(c *cluster) { // Its tombstone had offset 2.
 		c.log.edit(0, func(p *fakePartition) { p.batches, p.end, p.purged = p.batches[1:], 3, 3 })
+	}
+	deleteByEquality := func(c *cluster) {
+		c.addDeletes(iceberg.EntryContentEqDeletes, false, "b")
+		c.produce(0, "b=y")
 	}
 	rollBack := func(c *cluster) {
 		c.rewrite(func(m *format.Metadata) { m.CurrentSnapshotID = *m.Current().ParentID })
@@ -86,8 +76,8 @@ func TestAdviceEndsInEqualTable(t *testing.T) {
 		"diverged, append":  {protocol.TableDiverged, appended, loseB, byRecreating, "a c d"},
 		"missed tombstones": {protocol.TableMissedTombstones, current, compactA, byRebuilding, "b c"},
 		"rolled back":       {protocol.TableRolledBack, current, rollBack, remedy{"`ottla table resume t --accept-rollback`", (*cluster).accept}, "a b c"},
-		"delete files":      {protocol.TableUnsupported, current, addDeleteFiles, byRebuilding, "a b c"},
-		"delete files, undone": {protocol.TableUnsupported, current, addDeleteFiles, remedy{byResuming.advice, func(c *cluster) {
+		"equality deletes":  {protocol.TableUnsupported, current, deleteByEquality, byRebuilding, "a b c"},
+		"equality deletes, undone": {protocol.TableUnsupported, current, deleteByEquality, remedy{byResuming.advice, func(c *cluster) {
 			c.alter(func(t *table.Definition) { t.Pointer = pointer })
 			byResuming.follow(c)
 		}}, "a b c"},
@@ -171,7 +161,7 @@ func TestStatusNamesMissingSettings(t *testing.T) {
 			for range 2 { // A later writer knows it too.
 				stop := c.start()
 				c.expect("id:v", "1:b")
-				if got := c.status().Warnings; len(got) != want || want > 0 && !strings.Contains(got[0], "REPLICA IDENTITY FULL") {
+				if got := c.status().Warnings; len(got) != want || c.status().Inexact != (want > 0) || want > 0 && !strings.Contains(got[0], "REPLICA IDENTITY FULL") {
 					t.Errorf("with the old value %q, the warnings are %q", old, got)
 				}
 				stop()

@@ -189,7 +189,7 @@ func (t *target) recount(ctx context.Context) error {
 func (t *target) measure(ctx context.Context) error {
 	files, bytes := 0, int64(0)
 	for object, err := range t.dir.Store.List(ctx, t.dir.ListPrefix()) {
-		if err != nil {
+		if err != nil && object.Name == "" {
 			return err
 		}
 		files, bytes = files+1, bytes+object.Size

@@ -41,10 +41,11 @@ func newChangeSink(ctx context.Context, t *target, schema typed.Type, changes []
 			return nil, fmt.Errorf("%w: the table's progress is unreadable: %w", format.ErrUnsupported, err)
 		}
 	}
-	batch, err := change.NewBatch(newFormat(ctx, t, schema), current, change.Options{
-		Partitions: partitions, Inexact: slices.ContainsFunc(t.table.Accepted, protocol.TablePause.Lossy), Rebuilding: t.stage != nil,
-		Topic: &change.Topic{Rebuild: t.table.Rebuild.Offsets, Format: newFormat(ctx, t, schema), Read: (&rereader{target: t}).read},
-	})
+	o := change.Options{Partitions: partitions, Inexact: slices.ContainsFunc(t.table.Accepted, protocol.TablePause.Lossy), Rebuilding: t.stage != nil}
+	if o.Rebuilding && t.table.Spec.Mode == protocol.TableDebezium {
+		o.Past = &change.Past{Format: newFormat(ctx, t, schema), Read: t.readPast}
+	}
+	batch, err := change.NewBatch(newFormat(ctx, t, schema), current, o)
 	return &changeSink{target: t, batch: batch, keyIDs: current.State.Key}, err
 }
 
@@ -85,20 +86,29 @@ func (s *changeSink) key() []int            { return s.keyIDs }
 func (s *changeSink) compacted(partition int32, end int64) { s.batch.Compacted(partition, end) }
 func (s *changeSink) drained()                             { s.batch.Drained() }
 
-// connectorWarnings returns those that the table's last commit gives reason for.
-func connectorWarnings(t *target) []string {
-	var s change.State
-	progress := t.metadata.Progress().Current
-	if json.Unmarshal(state.Changes(progress), &s) != nil {
-		return nil
+// readPast is [change.Past.Read].
+func (t *target) readPast(ctx context.Context, visit func(*rows.Record) error) (err error) {
+	for p, end := range t.table.Rebuild.Offsets {
+		var last []rows.Record
+		t.pacer.request(ctx, func(ctx context.Context) {
+			last, err = sample.Before(ctx, t.host.Log, t.table.Definition, int32(p), end)
+		})
+		for i := 0; i < len(last) && err == nil; i++ {
+			err = visit(&last[i])
+		}
+		if err != nil {
+			return fmt.Errorf("read partition %d before offset %d: %w", p, end, err)
+		}
 	}
-	return s.Warnings(t.table.Spec.Mode == protocol.TableCanal, len(state.Offsets(progress)))
+	return nil
 }
 
-// sampledWarnings returns those that a sample of a new table's topic gives reason for.
-func sampledWarnings(ctx context.Context, t *target, s *sample.Sample) []string {
-	if mode := t.table.Spec.Mode; mode != protocol.TableDebezium && mode != protocol.TableCanal {
-		return nil
+// connectorFacts returns what the table's last commit shows of its connector's settings.
+func connectorFacts(t *target) (warnings []string, inexact bool) {
+	var s change.State
+	progress := t.metadata.Progress().Current
+	if json.Unmarshal(state.Changes(progress), &s) == nil && s.LacksOldRows() {
+		return []string{sample.LacksOldRows}, true
 	}
-	return change.SampleWarnings(ctx, newFormat(ctx, t, typed.Type{}), s.Records, len(s.Bounds))
+	return sample.OfPartitions(t.table.Spec, len(state.Offsets(progress))), false
 }

@@ -58,7 +58,7 @@ func asIncident(err error) *state.Incident {
 	if errors.Is(err, change.ErrDiffers) {
 		return state.Incidentf(protocol.TableBadRecord, "%v", err)
 	}
-	for _, lasting := range []error{format.ErrUnsupported, format.ErrDeleteFiles, change.ErrCannotApply, datafile.ErrInvalidRow} {
+	for _, lasting := range []error{format.ErrUnsupported, table.ErrNotAdmitted, errNoBranches, change.ErrCannotApply, datafile.ErrInvalidRow} {
 		if errors.Is(err, lasting) {
 			return state.Incidentf(protocol.TableUnsupported, "%v", err)
 		}
@@ -74,7 +74,7 @@ func (c *cycle) write(ctx context.Context, bounds []table.Bounds) error {
 	if c.stored().Rebuilt(c.table.Definition) {
 		return endRebuild(ctx, c.job)
 	}
-	if err := c.openStage(); err != nil {
+	if err := c.openStage(ctx); err != nil {
 		return err
 	}
 	sink, err := newSink(ctx, c.target, machine.Changes(), len(bounds))

@@ -100,6 +100,8 @@ func (e *engine) start(ctx context.Context, a *assigned, runners *sync.WaitGroup
 	runners.Go(func() { (&runner{job: j, siblings: e.jobs}).run(ctx, &a.steps) })
 	if a.Spec.Upkeep && !a.IsPaused() {
 		runners.Go(func() { sweepRegularly(ctx, j) })
+	} else {
+		a.status.setUpkeep(sweeping, nil)
 	}
 	return stop
 }

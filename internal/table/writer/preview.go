@@ -52,7 +52,7 @@ func (p *preview) run(ctx context.Context) error {
 	s, readErr := p.sampled(ctx)
 	p.Records = len(s.Records)
 	return errors.Join(readErr, p.pacer.compute(ctx, func() error {
-		p.Warnings = append(s.Warnings(ctx, p.table.Definition, p.registry()), sampledWarnings(ctx, p.target, s)...)
+		s.Survey(ctx, p.table.Definition, p.registry(), &p.TablePreview)
 		records := s.Records
 		if p.keyed() { // A change makes no sense without those before it.
 			records = records[:s.Head]

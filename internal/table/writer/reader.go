@@ -10,7 +10,6 @@ import (
 	"sort"
 	"time"
 
-	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/table"
 	"ottla/internal/table/change"
@@ -22,7 +21,7 @@ const (
 	minFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
 	// A cycle reads for maxReading, or for contendedReading while another waits for a slot.
 	maxReading, contendedReading = 10 * time.Second, time.Second
-	// maxLeadMs is how far a partition may get ahead of the others in a reading by time.
+	// maxLeadMs is how far its first fetch may take a partition ahead in a reading by time.
 	maxLeadMs = 1000
 )
 
@@ -35,9 +34,6 @@ type reader struct {
 	// byTime has the partition that is furthest behind fetched next, since a key of a current-state
 	// table can move to another one. Otherwise the partitions take turns.
 	byTime bool
-	// inStep also keeps each within maxLeadMs of the others, and stops if one is unavailable. Canal
-	// needs that, because each changed key crosses partitions.
-	inStep bool
 	began  time.Time
 	buf    []byte
 
@@ -59,7 +55,7 @@ type partitionError struct{ error }
 func newReader(t *target, machine *state.Cycle, s sink) *reader {
 	return &reader{
 		job: t.job, pacer: t.pacer, machine: machine, began: time.Now(),
-		byTime: t.keyed(), inStep: t.table.Spec.Mode == protocol.TableCanal,
+		byTime: t.keyed(),
 		feeder: feeder{machine: machine, sink: s, pacer: t.pacer, maxBytes: int(t.budget.slotBytes / 4)},
 	}
 }
@@ -83,7 +79,7 @@ func (r *reader) read(ctx context.Context, bounds []table.Bounds, first int32) e
 }
 
 func (r *reader) tolerate(err error) error {
-	if _, ok := errors.AsType[partitionError](err); ok && !r.inStep {
+	if _, ok := errors.AsType[partitionError](err); ok {
 		r.skipped = cmp.Or(r.skipped, err)
 		return nil
 	}
@@ -93,7 +89,7 @@ func (r *reader) tolerate(err error) error {
 func (r *reader) enough() bool {
 	limit := maxReading
 	switch {
-	case r.feeder.sink.full() || r.parked && r.inStep:
+	case r.feeder.sink.full():
 		return true
 	case r.skipped == nil && !r.machine.Commits():
 		return false
@@ -141,7 +137,7 @@ func (r *reader) readOnce(ctx context.Context, c *cursor) error {
 		return nil
 	}
 	until := int64(math.MaxInt64)
-	if r.byTime && len(r.queue) > 0 && (r.inStep || c.timestamp == math.MinInt64) {
+	if r.byTime && len(r.queue) > 0 && c.timestamp == math.MinInt64 {
 		until = min(r.queue[0].timestamp, math.MaxInt64-maxLeadMs) + maxLeadMs
 	}
 	used, more, err := r.feeder.feed(ctx, c, fetched, until)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"ottla/internal/table/change"
 	"ottla/internal/table/format"
@@ -25,11 +26,14 @@ func (t *target) base() *format.Metadata {
 }
 
 // openStage sets t.stage if the table is being rebuilt.
-func (t *target) openStage() (err error) {
+func (t *target) openStage(ctx context.Context) (err error) {
 	switch {
 	case t.stored().Continues(t.table.Definition):
 		t.stage, err = t.metadata.Stage()
 	case t.table.IsRebuilding():
+		if err := t.checkBranches(ctx); err != nil { // An older broker may have begun the rebuild.
+			return fmt.Errorf("the catalog cannot begin the rebuild, which --cancel ends: %w", err)
+		}
 		schema, _ := change.NewSchema()
 		t.stage, err = t.metadata.EmptyStage(schema)
 	}

@@ -87,7 +87,8 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// The originals are in compressed batches, after a gap, and in a partition that is down for a time.
+// The originals are in a compressed batch, after a gap, and in a partition that is down for a time.
+// They have no positions.
 func TestRepeatsAfterRebuild(t *testing.T) {
 	inCluster(t, protocol.TableDebezium, 2, func(c *cluster) {
 		c.produce(1, envelope("c", "", time.Now().UnixMilli(), 8, "", "a"), envelope("c", "", time.Now().UnixMilli(), 9, "", "a"))
@@ -105,18 +106,18 @@ func TestRepeatsAfterRebuild(t *testing.T) {
 		c.log.edit(1, send)
 		c.wait()
 		c.rebuild()
+		c.log.edit(1, func(p *fakePartition) { p.down = true })
 		at := time.Now().UnixMilli()
 		c.produce(0, envelope("r", "first", at, 1, "", "new"), envelope("r", "last", at, 2, "", "new"))
 		c.wait()
+		c.log.edit(1, func(p *fakePartition) { p.down = false })
+		c.wait()
 		c.expect("id:v", "1:new", "2:new")
 
-		c.log.edit(1, func(p *fakePartition) { p.down = true })
-		c.log.edit(0, send) // The keys have moved.
 		c.produce(0, envelope("u", "", time.Now().UnixMilli(), 2, "new", "newer"))
-		c.wait()
-		c.expectRows("id:v", "1:new", "2:new")
-		c.log.edit(1, func(p *fakePartition) { p.down = false })
-		c.expect("id:v", "1:new", "2:newer")
+		c.log.edit(0, send) // The keys have moved.
+		c.expectPause(protocol.TableBadRecord)
+		c.expectRows("id:v", "1:new", "2:newer")
 	})
 }
 

@@ -2,7 +2,9 @@ package writer
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -24,6 +26,8 @@ import (
 type restCatalog struct {
 	mu    sync.Mutex
 	entry *format.Metadata
+	// branches says what it does with others than main: "ignored" as by Nessie, "refused", or "".
+	branches string
 }
 
 // A restClause is a requirement or an update.
@@ -70,7 +74,7 @@ func (c *restCatalog) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		if slices.ContainsFunc(asked.Requirements, func(r restClause) bool { return !r.holds(m) }) {
 			status = http.StatusConflict
-		} else if !applyUpdates(m, asked.Updates) {
+		} else if !c.apply(m, asked.Updates) {
 			status = http.StatusBadRequest
 		} else {
 			c.mu.Lock()
@@ -94,8 +98,8 @@ func (r restClause) holds(m *format.Metadata) bool {
 	}[r.Type]
 }
 
-// applyUpdates reports whether all updates are valid.
-func applyUpdates(m *format.Metadata, updates []restClause) bool {
+// apply reports whether all updates are valid.
+func (c *restCatalog) apply(m *format.Metadata, updates []restClause) bool {
 	lastAdded := -1
 	for _, u := range updates {
 		switch u.Action {
@@ -114,6 +118,12 @@ func applyUpdates(m *format.Metadata, updates []restClause) bool {
 			}
 			m.Snapshots, m.LastSequenceNumber = append(m.Snapshots, u.Snapshot), u.Snapshot.SequenceNumber
 		case "set-snapshot-ref":
+			if u.RefName != format.Main && c.branches == "refused" {
+				return false
+			}
+			if c.branches == "ignored" {
+				u.RefName, u.SnapshotID = format.Main, &m.Snapshots[len(m.Snapshots)-1].ID
+			}
 			if m.Refs[u.RefName] = (format.Ref{SnapshotID: *u.SnapshotID, Type: u.Type}); u.RefName == format.Main {
 				m.CurrentSnapshotID = *u.SnapshotID
 			}
@@ -129,6 +139,32 @@ func applyUpdates(m *format.Metadata, updates []restClause) bool {
 	}
 	_, err := format.Parse("", must(json.Marshal(m)))
 	return err == nil
+}
+
+func TestCatalogIsTriedBeforeRebuild(t *testing.T) {
+	for _, branches := range []string{"", "ignored", "refused"} {
+		inCluster(t, protocol.TableLastValue, 1, func(c *cluster) {
+			d := c.tables["t"]
+			c.external, d.Placement.Catalog, d.Level = &restCatalog{branches: branches}, "http://127.0.0.1", protocol.OttlaVersion4
+			e, lacks := New(table.Host{ClusterID: "cluster", Stores: c, HTTP: &http.Client{Transport: c}, Logger: slog.New(slog.DiscardHandler)}), branches != ""
+			if warnings := must(e.Admit(c.t.Context(), d, false)); (len(warnings) > 0) != lacks {
+				t.Errorf("%q: the warnings are %q", branches, warnings)
+			}
+			c.produce(0, "a=1")
+			c.start()
+			c.expect("_key", "a")
+			if err := e.AdmitRebuild(c.t.Context(), d); errors.Is(err, table.ErrNotAdmitted) != lacks || !lacks && err != nil || len(c.metadata().Refs) != 1 {
+				t.Errorf("%q: %v, with the references %v", branches, err, c.metadata().Refs)
+			}
+			if c.rebuild(); lacks { // as by a broker that does not ask
+				c.expectPause(protocol.TableUnsupported)
+				c.expectRows("_key", "a")
+				c.alter(func(t *table.Definition) { t.Rebuild, t.Pause = protocol.TableRebuild{}, table.Pause{} })
+			}
+			c.produce(0, "b=1")
+			c.expect("_key", "a", "b")
+		})
+	}
 }
 
 // The source has renamed v, so the rebuild also replaces the schema.

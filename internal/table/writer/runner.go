@@ -134,11 +134,9 @@ func (r *runner) runCycle(ctx context.Context, bounds []table.Bounds, at time.Ti
 		return err
 	}
 	r.lastUpkeep, r.cycles = time.Now(), 0
-	more, upkeepErr := maintain(ctx, c.target, c.key)
-	if more {
+	if maintain(ctx, c.target, c.key) {
 		r.lastUpkeep = time.Time{}
 	}
-	logUpkeep(ctx, r.job, upkeepErr)
 	return err
 }
 

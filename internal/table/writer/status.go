@@ -1,7 +1,9 @@
 package writer
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +23,7 @@ type status struct {
 	history bool         // it has more snapshots than the current one
 	offsets []int64      // of the table; nil if they are not known
 	latest  sighting
+	upkeep  [2]string // why its parts have last failed
 	// positions include those of a rebuild. They decide which records the topic keeps.
 	positions state.Positions
 	// goal is a sighting whose records the table still lacks; zero if there is none. With it the
@@ -103,10 +106,28 @@ func (s *status) advanceLocked() {
 	}
 }
 
-func (s *status) setWarnings(warnings []string) {
+func (s *status) setConnector(warnings []string, inexact bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.known.Warnings = warnings
+	s.known.Warnings, s.known.Inexact = warnings, inexact
+}
+
+// The parts of upkeep, which run apart.
+const (
+	maintaining = iota
+	sweeping
+)
+
+// setUpkeep takes why a part of the upkeep has failed, or nil. It reports whether that is news.
+func (s *status) setUpkeep(part int, err error) (changed bool) {
+	var problem string
+	if err != nil {
+		problem = strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed, s.upkeep[part] = s.upkeep[part] != problem, problem
+	return changed
 }
 
 // setProblem takes nil for none, and reports whether the table has begun or ceased to have one.
@@ -157,6 +178,7 @@ func (s *status) report() (_ table.Status, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	report := s.known
+	report.Upkeep = cmp.Or(s.upkeep[maintaining], s.upkeep[sweeping])
 	report.LagMs = max(time.Since(s.complete).Milliseconds(), 1)
 	if records, none := s.latest.lag(s.offsets); s.loaded && none {
 		report.LagRecords, report.LagMs = 0, 0

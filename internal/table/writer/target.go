@@ -49,8 +49,10 @@ func (t *target) stored() state.Stored {
 		return state.Stored{}
 	}
 	p := m.Progress()
+	_, files, _ := m.Totals()
+	probed := p.Committed == "" && files == 0 // see tryStage
 	return state.Stored{
-		Exists: true, Owner: m.Properties[ownerKey], Current: p.Current, Committed: p.Committed, HasSnapshot: m.Current() != nil,
+		Exists: true, Owner: m.Properties[ownerKey], Current: p.Current, Committed: p.Committed, HasSnapshot: m.Current() != nil && !probed,
 		Staged: m.StageProgress(),
 	}
 }
@@ -91,7 +93,7 @@ func (t *target) load(ctx context.Context) error {
 func (t *target) publishStatus() {
 	if t.metadata != nil && t.metadata.Properties[ownerKey] == t.owner() {
 		t.status.sawTable(t.metadata)
-		t.status.setWarnings(connectorWarnings(t))
+		t.status.setConnector(connectorFacts(t))
 	}
 }
 
@@ -117,9 +119,15 @@ func (t *target) definition() format.Definition {
 	return d
 }
 
+// createEntry returns an error that wraps table.ErrNotAdmitted if the catalog is unfit.
 func (t *target) createEntry(ctx context.Context) error {
 	d := t.definition()
-	if err := t.call(ctx, func(ctx context.Context, entry catalog.Table) (*format.Metadata, error) { return entry.Create(ctx, d) }); err != nil {
+	t.metadata = nil
+	err := t.call(ctx, func(ctx context.Context, entry catalog.Table) (*format.Metadata, error) { return entry.Create(ctx, d) })
+	switch {
+	case t.metadata != nil && t.table.Placement.Catalog != "":
+		return t.checkCreated(ctx, err)
+	case err != nil:
 		return fmt.Errorf("create the table: %w", err)
 	}
 	return nil
@@ -179,9 +187,7 @@ func (t *target) addSnapshot(ctx context.Context, c format.Change) error {
 
 // commit makes one attempt. Whatever the error, the commit may have happened, so its files stay.
 func (t *target) commit(ctx context.Context, c format.Commit) error {
-	err := t.call(ctx, func(ctx context.Context, entry catalog.Table) (*format.Metadata, error) {
-		return entry.Commit(ctx, t.metadata, c)
-	})
+	err := t.send(ctx, c)
 	if errors.Is(err, catalog.ErrRefused) {
 		return fmt.Errorf("%w: %w", errRefusedCommit, err)
 	}
@@ -190,6 +196,12 @@ func (t *target) commit(ctx context.Context, c format.Commit) error {
 	}
 	t.publishStatus()
 	return nil
+}
+
+func (t *target) send(ctx context.Context, c format.Commit) error {
+	return t.call(ctx, func(ctx context.Context, entry catalog.Table) (*format.Metadata, error) {
+		return entry.Commit(ctx, t.metadata, c)
+	})
 }
 
 // discard deletes files that no catalog was told of. What remains is left to the sweep.

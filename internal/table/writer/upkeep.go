@@ -7,12 +7,14 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ottla/internal/base/humanize"
 	"ottla/internal/base/sleep"
 	"ottla/internal/objstore"
 	"ottla/internal/table/catalog"
 	"ottla/internal/table/datafile"
 	"ottla/internal/table/format"
 	"ottla/internal/table/merge"
+	"ottla/internal/table/rows"
 	"ottla/internal/table/upkeep"
 )
 
@@ -25,12 +27,26 @@ const (
 	orphanGrace = time.Hour
 )
 
+var errNoGC = errors.New("the table property gc.enabled is false, so ottla expires no snapshot and deletes no file; leave that to the catalog's tools with --no-upkeep")
+
 // maintain applies the retention, merges small files and expires snapshots. It runs at the end of a
-// cycle, since its commits would conflict with one. more says that it has run out of time.
-func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
-	if err := removeOldDays(ctx, t); err != nil || !t.table.Spec.Upkeep {
-		return false, err
+// cycle, since its commits would conflict with one. more says that it has run out of time or has
+// failed, so that the next cycle should try again.
+func maintain(ctx context.Context, t *target, key []int) (more bool) {
+	obstacle, err := removeOldDays(ctx, t)
+	if t.table.Spec.Upkeep {
+		if !upkeep.GCEnabled(t.metadata) {
+			obstacle = errors.Join(obstacle, errNoGC)
+		}
+		if err == nil {
+			more, err = compact(ctx, t, key)
+		}
 	}
+	reportUpkeep(ctx, t.job, maintaining, errors.Join(err, obstacle))
+	return more || err != nil
+}
+
+func compact(ctx context.Context, t *target, key []int) (more bool, _ error) {
 	for began := time.Now(); time.Since(began) < maxMerging; {
 		var merged merge.Result
 		err := t.pacer.compute(ctx, func() (err error) {
@@ -48,24 +64,32 @@ func maintain(ctx context.Context, t *target, key []int) (more bool, _ error) {
 	return true, nil
 }
 
-// removeOldDays removes the rows that are beyond the table's retention.
-func removeOldDays(ctx context.Context, t *target) error {
+// removeOldDays removes the rows that are beyond the table's retention. obstacle is why some stay.
+func removeOldDays(ctx context.Context, t *target) (obstacle, _ error) {
 	if t.table.Spec.RetentionMs == 0 {
-		return nil
+		return nil, nil
+	}
+	schema, err := t.metadata.Schema()
+	if err != nil {
+		return nil, err
 	}
 	var old []datafile.File
-	err := t.pacer.compute(ctx, func() (err error) {
+	var mixed int
+	err = t.pacer.compute(ctx, func() (err error) {
 		cutoff := time.UnixMilli(time.Now().UnixMilli() - t.table.Spec.RetentionMs)
-		old, err = upkeep.OldDays(format.Files(ctx, t.dir, t.metadata), cutoff)
+		old, mixed, err = upkeep.OldDays(format.Files(ctx, t.dir, t.metadata), schema.Fields[schema.Index(rows.TimestampColumn)].ID, cutoff)
 		return err
 	})
-	if err != nil { // The rest of the upkeep may still succeed.
-		logUpkeep(ctx, t.job, fmt.Errorf("apply the retention: %w", err))
+	if err == nil && len(old) > 0 {
+		err = t.addSnapshot(ctx, format.Change{Removed: old})
 	}
-	if len(old) == 0 {
-		return nil
+	if err != nil {
+		return nil, fmt.Errorf("apply the retention: %w", err)
 	}
-	return t.addSnapshot(ctx, format.Change{Removed: old})
+	if mixed > 0 {
+		obstacle = fmt.Errorf("rows beyond the retention stay in %s that another engine has repartitioned; delete them with that engine", humanize.Plural(mixed, "file"))
+	}
+	return obstacle, nil
 }
 
 func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, error) {
@@ -76,9 +100,6 @@ func mergeSmallFiles(ctx context.Context, t *target, key []int) (merge.Result, e
 		targetBytes /= 2
 	}
 	small, err := upkeep.SmallFiles(format.Files(ctx, t.dir, t.metadata), targetBytes, time.Now())
-	if errors.Is(err, format.ErrDeleteFiles) || errors.Is(err, format.ErrUnsupported) {
-		return merge.Result{}, nil // Only the engine that wrote such files can merge them.
-	}
 	if err != nil || small == nil {
 		return merge.Result{}, err
 	}
@@ -99,14 +120,19 @@ func expire(ctx context.Context, t *target) error {
 
 // sweepRegularly deletes orphans until ctx ends. It commits nothing, so it runs beside the cycles.
 func sweepRegularly(ctx context.Context, j *job) {
-	for sleep.For(ctx, sweepPeriod/2+rand.N(sweepPeriod)) == nil {
-		for more := true; more; {
-			err := j.budget.inSlot(ctx, true, func() (err error) {
-				more, err = sweep(ctx, newTarget(j))
-				return err
-			})
-			logUpkeep(ctx, j, err)
-			more = more && err == nil
+	for wait := sweepPeriod/2 + rand.N(sweepPeriod); sleep.For(ctx, wait) == nil; {
+		var more bool
+		err := j.budget.inSlot(ctx, true, func() (err error) {
+			more, err = sweep(ctx, newTarget(j))
+			return err
+		})
+		switch reportUpkeep(ctx, j, sweeping, err); {
+		case err != nil:
+			wait = upkeepPeriod
+		case more:
+			wait = 0
+		default:
+			wait = sweepPeriod/2 + rand.N(sweepPeriod)
 		}
 	}
 }
@@ -136,6 +162,13 @@ func removeUnfinished(ctx context.Context, t *target) error {
 		return store.RemoveUnfinished(ctx, dir.ListPrefix(), time.Now().Add(-orphanGrace))
 	}
 	return err
+}
+
+// reportUpkeep shows the result of a part of the upkeep, unless it has only lost a race.
+func reportUpkeep(ctx context.Context, j *job, part int, err error) {
+	if ctx.Err() == nil && !errors.Is(err, catalog.ErrConflict) && j.status.setUpkeep(part, err) {
+		logUpkeep(ctx, j, err)
+	}
 }
 
 // logUpkeep handles an error of upkeep, which never stops a table.

@@ -75,8 +75,10 @@ func TestPreview(t *testing.T) {
 		"not Canal":       {spec: protocol.TableSpec{Mode: protocol.TableCanal}, records: []string{"x"}, warnings: []string{"canal.mq.flatMessage=true", "would pause"}},
 		"pattern":         {spec: protocol.TableSpec{Mode: protocol.TableCanal, SourceTable: "shop.orders_*"}, records: []string{fmt.Sprintf(canal, "orders_0")}, warnings: []string{"no pattern. The sample has shop.orders_0."}},
 		"source table":    {spec: protocol.TableSpec{Mode: protocol.TableCanal, SourceTable: "shop.b"}, records: []string{fmt.Sprintf(canal, "a"), fmt.Sprintf(canal, "b")}, last: "id int 1"},
-		"expired":         {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("first"), envelope("false")}, start: 1, warnings: []string{"schemas.enable=true", "skipped.operations=none", "If they had Debezium's snapshot"}},
-		"second snapshot": {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("false"), envelope("first")}, start: 1, warnings: []string{"schemas.enable=true", "skipped.operations=none"}},
+		"expired":         {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("first"), envelope("false")}, start: 1, warnings: []string{"schemas.enable=true"}},
+		"second snapshot": {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{envelope("false"), envelope("first")}, start: 1, warnings: []string{"schemas.enable=true"}},
+		"no old rows":     {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{strings.Replace(envelope("false"), `"r"`, `"u"`, 1)}, warnings: []string{"schemas.enable=true", "REPLICA IDENTITY"}},
+		"flattened":       {spec: protocol.TableSpec{Mode: protocol.TableDebezium}, records: []string{`{"id":1}={"id":1}`}, warnings: []string{"schemas.enable=true", "do not flatten"}},
 	} {
 		inCluster(t, protocol.TableAppend, 1, func(c *cluster) {
 			c.alter(func(t *table.Definition) { t.Pause.Cause = protocol.TableByUser })
@@ -98,6 +100,9 @@ func TestPreview(t *testing.T) {
 				if last != test.last {
 					t.Errorf("%s: the last column is %s, want %s", name, last, test.last)
 				}
+			}
+			if p.Warnings = append(p.Warnings, p.Doubts...); p.HasSnapshot != (name == "second snapshot") {
+				t.Errorf("%s: HasSnapshot is %t", name, p.HasSnapshot)
 			}
 			for _, want := range test.warnings {
 				if !strings.Contains(strings.Join(p.Warnings, "\n"), want) {

@@ -97,24 +97,6 @@ func TestCycleEndsWithinBatch(t *testing.T) {
 	})
 }
 
-// Each key changes in another partition than it was inserted in. Read one partition after the
-// other, more changes would wait for their rows than a commit can carry.
-func TestCanalIsReadInTheOrderOfTime(t *testing.T) {
-	inCluster(t, protocol.TableCanal, 2, func(c *cluster) {
-		const message = `{"data":[{"id":"%d","v":"%s"}],"database":"d","es":%d,"isDdl":false,"mysqlType":{"id":"int","v":"text"},"old":%s,"pkNames":["id"],"table":"t","type":%q}`
-		var want []string
-		for i := range 600 {
-			c.produce(1, fmt.Sprintf(message, i, "", time.Now().UnixMilli(), "null", "INSERT"))
-			time.Sleep(10 * time.Second)
-			c.produce(0, fmt.Sprintf(message, 1000+i, strings.Repeat("x", 5000), time.Now().UnixMilli(), fmt.Sprintf(`[{"id":"%d","v":""}]`, i), "UPDATE"))
-			want = append(want, fmt.Sprint(1000+i))
-		}
-		c.memory = 0
-		c.start()
-		c.expect("id", want...)
-	})
-}
-
 func TestHundredTablesShareTheSlots(t *testing.T) {
 	t.Parallel()
 	inCluster(t, protocol.TableAppend, 1, func(c *cluster) {
