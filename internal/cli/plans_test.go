@@ -46,7 +46,7 @@ const (
 	withGroup   = withRecords + " && group seek g t --to-offset 1 --yes"
 	withLetters = "topic create t dlq.w -p 1 && config set group w errors.deadletterqueue.topic.name=dlq.w && group seek w t --queue --to-earliest && " +
 		"produce dlq.w -H __dlq.errors.group=w -H __dlq.errors.topic=t"
-	withTable    = withRecords + " && table create t --mode debezium"
+	withTable    = withRecords + " && table create t --mode debezium --connector-checked"
 	withMirror   = "source topic create t -p 1 && source produce t && mirror create m --source SOURCE --topics t --sync-interval 200ms"
 	withRegistry = "ottla.schema.registry.listener=127.0.0.1:0"
 	readsT       = `{"permission":"ALLOW","principal":"User:bob","operation":"READ","resource_type":"TOPIC","resource":"t","pattern_type":"LITERAL","host":"*"}`
@@ -129,6 +129,10 @@ var kindsOfChange = []kindOfChange{
 		probe: "schema list --deleted", want: "no subjects", meanwhile: "schema delete s --permanent --yes && register b"},
 	{name: "the latest version goes", property: withRegistry, setUp: []string{"register a"}, command: "schema delete s --version latest --permanent", asks: true,
 		says: "deletes version 1 of s permanently", meanwhile: "register b"},
+	{name: "a table lacks its snapshot", setUp: []string{withRecords, "topic trim t --all --yes"}, command: "table create t --mode debezium --connector-checked", asks: true,
+		says: "has deleted the first", probe: "table list", want: "running, inexact"},
+	{name: "a table's connector is unchecked", setUp: []string{withRecords}, command: "table create t --mode debezium", asks: true,
+		says: "without skipped.operations=none, truncated rows stay", probe: "table list", want: "running, inexact"},
 	{name: "a table goes", setUp: []string{withTable}, command: "table delete t", asks: true, says: "leaves the built-in catalog",
 		probe: "table list", want: "no tables", meanwhile: "table delete t --yes && table create t"},
 	{name: "a table's retention falls", setUp: []string{withRecords, "table create t"}, command: "table update t --retention 7d", asks: true, says: "DATA LOSS: rows that are older than 7 days",
@@ -512,7 +516,7 @@ var withoutPlan = map[string]string{
 	"it ends only the caller's session":                   `POST signOutPath`,
 	"it is an ordinary client":                            `bench consume, bench e2e, bench produce, consume, produce`,
 	"it only adds or pauses": `balance pause, mirror create, mirror pause, mirrors/{name}/pause, quorum add, schema import, schema register, schema resume,
-		table create, table pause, topic copy, topic create`,
+		table pause, topic copy, topic create`,
 	"it removes only what the topic's settings already let compaction remove":                              `topic compact`,
 	"it sets a rule for later changes, and can be undone":                                                  `policy set, policy unset, schema config, schema mode`,
 	"a broker validates it; what follows from the source is known only to the mirror":                      `mirror update`,

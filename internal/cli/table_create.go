@@ -24,10 +24,10 @@ import (
 
 // tableSettings are the flags for what can change of a table.
 type tableSettings struct {
-	interval           time.Duration
-	retention, history string
-	noUpkeep           bool
-	flags              *pflag.FlagSet
+	interval                   time.Duration
+	retention, history         string
+	noUpkeep, connectorChecked bool
+	flags                      *pflag.FlagSet
 }
 
 func (s *tableSettings) define(f *pflag.FlagSet) {
@@ -36,6 +36,7 @@ func (s *tableSettings) define(f *pflag.FlagSet) {
 	f.StringVar(&s.retention, "retention", "", "delete the rows of an append table after this `time`, such as 30d, by whole days (default: off)")
 	f.StringVar(&s.history, "history", "", "`time` for which a replaced snapshot stays readable, such as 6h (default: 1h)")
 	f.BoolVar(&s.noUpkeep, "no-upkeep", false, "leave compaction, snapshot expiry and orphan files to the catalog or another engine")
+	f.BoolVar(&s.connectorChecked, "connector-checked", false, "confirm that Debezium has the settings which create asks for; otherwise its table is inexact")
 }
 
 // apply sets the settings whose flags were given.
@@ -50,6 +51,9 @@ func (s *tableSettings) apply(spec *protocol.TableSpec) (err error) {
 		if spec.Upkeep = !s.noUpkeep; s.noUpkeep {
 			spec.HistoryMs = 0
 		}
+	}
+	if s.flags.Changed("connector-checked") {
+		spec.ConnectorChecked = s.connectorChecked
 	}
 	if s.retention == "off" {
 		spec.RetentionMs = 0
@@ -76,17 +80,14 @@ func (a *app) tableCreate() *cobra.Command {
 	spec := protocol.TableSpec{Upkeep: true}
 	var settings tableSettings
 	create := a.withTables(func(ctx context.Context, c *tables.Client, _ []string) error {
-		t, err := c.SampleAndCreate(ctx, spec, a.dryRun)
-		if err != nil {
-			return err
-		}
-		return a.showCreatedTable(&t)
+		return carryOut(ctx, a, func() (*admin.Plan[tables.Created], error) { return c.PlanCreation(ctx, spec) }, nil,
+			func(_ *admin.Preview, t tables.Created) error { return a.showCreatedTable(&t) })
 	})
 	return a.leaf(leaf{
 		use: "create TOPIC", short: "Create a table of a topic, from its log start on, and show the columns and rows that a sample gives.",
 		example: "ottla table create events --dry-run\nottla table create events --values json --retention 90d  # plain JSON as typed columns\n" +
 			"ottla table create logs --subject logs-value  # plain JSON, typed by a registered schema\n" +
-			"ottla table create shop.orders --mode debezium\nottla table create binlog --mode canal --source-table shop.orders --name binlog_orders",
+			"ottla table create shop.orders --mode debezium --connector-checked\nottla table create binlog --mode canal --source-table shop.orders --name binlog_orders",
 		args: cobra.ExactArgs(1), complete: a.completeTopics, result: tables.Created{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringVar(&spec.Name, "name", "", "`name` of the table (default: the topic's in lower case, with _ for dots and hyphens)")
@@ -95,7 +96,7 @@ func (a *app) tableCreate() *cobra.Command {
 			f.StringVar(&spec.Subject, "subject", "", "type plain JSON values by the latest schema of this `subject`")
 			f.StringVar(&spec.SourceTable, "source-table", "", "with --mode canal, take only the changes of this `database.table`")
 			settings.define(f)
-			f.BoolVar(&a.dryRun, "dry-run", false, "check the table and show the sample, but create nothing")
+			a.changes(f)
 		},
 		run: func(ctx context.Context, args []string) error {
 			switch {
@@ -163,7 +164,7 @@ func writeColumns(w io.Writer, columns []protocol.TableColumn, rows [][]string) 
 func (a *app) tableUpdate() *cobra.Command {
 	var settings tableSettings
 	return a.leaf(leaf{
-		use: "update NAME", short: "Change the interval, retention, history or upkeep of a table.",
+		use: "update NAME", short: "Change the interval, retention, history or upkeep of a table, or confirm its connector's settings.",
 		example: "ottla table update events --retention 90d\nottla table update events --retention off --history 6h",
 		args:    cobra.ExactArgs(1), complete: a.completeTables, result: TableChanged{},
 		flags: func(f *pflag.FlagSet) {

@@ -67,6 +67,10 @@ func (a *app) tableDescribe() *cobra.Command {
 					fmt.Fprintln(w)
 					fmt.Fprintln(w, t.LagCause)
 				}
+				if t.UpkeepProblem != "" {
+					fmt.Fprintln(w)
+					fmt.Fprintf(w, "warning: upkeep cannot run: %s\n", quote.Text(t.UpkeepProblem))
+				}
 				for _, warning := range t.Missing {
 					fmt.Fprintln(w)
 					fmt.Fprintf(w, "warning: %s\n", quote.Text(warning))

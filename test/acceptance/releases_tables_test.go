@@ -59,7 +59,7 @@ func canalChange(kind string, id int, v string) string {
 func (h tableHistory) write(t *testing.T, n *dataNode) {
 	t.Helper()
 	produceHourly(n.create(t, h.name), h.name, h.first...)
-	n.run(t, "table", "create", h.name, "--mode", h.mode, "--interval", "1s")
+	n.run(t, "table", "create", h.name, "--mode", h.mode, "--interval", "1s", "--yes")
 	h.awaitRows(t, n, h.firstRows)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.yaml.in/yaml/v3"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/tables"
 	"ottla/internal/base/humanize"
 	"ottla/internal/protocol"
@@ -30,12 +31,12 @@ func (s declaredTables) read(v value) {
 		if first, ok := s[name]; ok {
 			entry.failTwice("table "+name, first.at)
 		}
-		f := entry.fields("topic", "mode", "subject", "sourceTable", "values", "interval", "upkeep", "retention", "history")
+		f := entry.fields("topic", "mode", "subject", "sourceTable", "values", "interval", "upkeep", "retention", "history", "connectorChecked")
 		s[name] = declaredTable{entry, protocol.TableSpec{
 			Name: name, Topic: f.get("topic").required(), Mode: protocol.TableMode(f.get("mode").oneOf(tables.Modes[0], tables.Modes...)),
 			Subject: f.get("subject").textOr(""), SourceTable: f.get("sourceTable").textOr(""),
 			IntervalMs: readQuantity(f.get("interval"), "a time, such as 30s", parseMillis), Upkeep: f.get("upkeep").oneOf("true", "true", "false") == "true",
-			Values:      protocol.TableValues(f.get("values").textOr("")),
+			Values: protocol.TableValues(f.get("values").textOr("")), ConnectorChecked: f.get("connectorChecked").oneOf("false", "true", "false") == "true",
 			RetentionMs: readQuantity(f.get("retention"), "a time, such as 30d", parseMillis), HistoryMs: readQuantity(f.get("history"), "a time, such as 6h", parseMillis),
 		}}
 	}
@@ -58,6 +59,7 @@ func tableFields(s protocol.TableSpec) []tableField {
 		{"topic", s.Topic, stringNode}, {"mode", string(s.Mode), stringNode}, {"subject", s.Subject, stringNode}, {"sourceTable", s.SourceTable, stringNode},
 		{"interval", humanize.ExactMillis(s.Interval().Milliseconds()), plainNode}, {"upkeep", strconv.FormatBool(s.Upkeep), plainNode},
 		{"values", string(s.Values), stringNode}, {"retention", optional(s.RetentionMs), plainNode}, {"history", optional(s.HistoryMs), plainNode},
+		{"connectorChecked", map[bool]string{true: "true"}[s.ConnectorChecked], plainNode},
 	}
 }
 
@@ -98,6 +100,11 @@ func (t declaredTable) planCreation(p *planner) {
 		}
 		return err
 	}}
+	if s.Warnings = tables.ConnectorWarnings(t.spec); t.spec.Mode.FollowsDatabase() && !awaitsTopic { // Its records may make it inexact.
+		s.plan = planned(func(ctx context.Context) (*admin.Plan[tables.Created], error) {
+			return p.tables.PlanCreation(ctx, t.spec)
+		})
+	}
 	for _, f := range tableFields(t.spec) {
 		if f.text != "" {
 			s.Details = append(s.Details, f.key+": "+f.text)

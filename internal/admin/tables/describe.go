@@ -28,9 +28,10 @@ type Table struct {
 	IntervalMillis int64              `json:"interval_ms"`
 	Upkeep         bool               `json:"upkeep"`
 
-	Values          protocol.TableValues `json:"values,omitempty" doc:"json or bytes; missing if only values with a schema are decoded"`
-	RetentionMillis int64                `json:"retention_ms,omitempty" doc:"of the rows; missing if they stay"`
-	HistoryMillis   int64                `json:"history_ms,omitempty" doc:"how long a replaced snapshot stays; missing without upkeep"`
+	ConnectorChecked bool                 `json:"connector_checked,omitempty" doc:"a user has confirmed the settings that Debezium needs"`
+	Values           protocol.TableValues `json:"values,omitempty" doc:"json or bytes; missing if only values with a schema are decoded"`
+	RetentionMillis  int64                `json:"retention_ms,omitempty" doc:"of the rows; missing if they stay"`
+	HistoryMillis    int64                `json:"history_ms,omitempty" doc:"how long a replaced snapshot stays; missing without upkeep"`
 
 	Catalog          string `json:"catalog,omitempty" doc:"URL of an external catalog; missing for the built-in one"`
 	Namespace        string `json:"namespace"`
@@ -42,7 +43,7 @@ type Table struct {
 	Message string              `json:"message,omitempty" doc:"why it is waiting or paused"`
 	Advice  string              `json:"advice,omitempty" doc:"what to do about a pause, a rebuild or inexact rows"`
 
-	Inexact    bool     `json:"inexact,omitempty" doc:"a record was skipped or compacted away, or a difference accepted, and the table was not rebuilt since"`
+	Inexact    bool     `json:"inexact,omitempty" doc:"it may differ from its source; advice or connector_warnings says why"`
 	Rebuilding bool     `json:"rebuilding,omitempty" doc:"readers have the old rows meanwhile"`
 	Missing    []string `json:"connector_warnings,omitempty" doc:"settings that the connector is seen to lack"`
 
@@ -57,6 +58,7 @@ type Table struct {
 	StoredBytes   int64                  `json:"stored_bytes" doc:"of all files, with those of old snapshots and the metadata; -1 if unknown"`
 	UndecodedRows int64                  `json:"undecoded_rows" doc:"that have the record's bytes and an error; -1 if unknown"`
 	ExtraRows     int64                  `json:"extra_rows" doc:"that have values in the column _extra; -1 if unknown"`
+	UpkeepProblem string                 `json:"upkeep_problem,omitempty" doc:"why its retention or other upkeep cannot run"`
 	LagCause      string                 `json:"lag_cause,omitempty" doc:"if rewriting keeps it from its interval"`
 	Columns       []protocol.TableColumn `json:"columns,omitempty" doc:"only of one table, and with the permission to read it"`
 
@@ -92,6 +94,7 @@ func tableOf(d *protocol.DescribedTable) Table {
 		State: Running, Writer: d.Writer, Rows: status.Rows, Files: status.Files, Bytes: status.Bytes, Lag: status.LagRecords, LagSeconds: -1,
 	}
 	t.Values, t.RetentionMillis, t.Columns = spec.Values, spec.RetentionMs, status.Columns
+	t.ConnectorChecked, t.UpkeepProblem = spec.ConnectorChecked, status.Upkeep
 	if spec.Upkeep {
 		t.HistoryMillis = spec.History().Milliseconds()
 	}
@@ -107,7 +110,7 @@ func tableOf(d *protocol.DescribedTable) Table {
 	if status.CommitMs > 0 {
 		t.LastCommit = new(time.UnixMilli(status.CommitMs).UTC())
 	}
-	t.Inexact, t.Rebuilding, t.Missing, t.Advice = d.Table.IsInexact(), d.Table.IsRebuilding(), status.Warnings, d.Table.Advice()
+	t.Inexact, t.Rebuilding, t.Missing, t.Advice = d.Table.IsInexact() || status.Inexact, d.Table.IsRebuilding(), status.Warnings, d.Table.Advice()
 	if d.Table.IsPaused() {
 		t.State, t.Cause, t.Message = Paused, d.Table.Pause.Cause, d.Table.Pause.Message
 	} else if status.Problem != "" {

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"context"
+	"slices"
 
 	"ottla/internal/admin"
 	"ottla/internal/protocol"
@@ -28,6 +29,40 @@ func unchanged(t *Table, state string) *Plan {
 		Preview: admin.Preview{Action: "change nothing: table " + t.Name + " is " + state, Done: "table " + t.Name + " is " + state},
 		Result:  *t, Apply: func(context.Context) (Table, error) { return *t, nil },
 	}
+}
+
+// PlanCreation plans a [Client.Create], after the broker has sampled the topic. It asks if the
+// table would be inexact.
+func (c *Client) PlanCreation(ctx context.Context, spec protocol.TableSpec) (*admin.Plan[Created], error) {
+	sampled, err := c.create(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: true, Preview: true})
+	plan := &admin.Plan[Created]{Preview: admin.Preview{Action: "create table " + spec.Name, Done: "created table " + spec.Name}, Result: sampled}
+	for _, doubt := range sampled.doubts {
+		plan.Warnings = append(plan.Warnings, "the table will be inexact. "+doubt)
+	}
+	plan.Warnings = append(plan.Warnings, ConnectorWarnings(spec)...)
+	plan.RestOn("the topic has other records", spec)
+	plan.Apply = func(ctx context.Context) (Created, error) {
+		made, err := c.create(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec})
+		if err != nil {
+			return Created{}, err
+		}
+		made.Columns, made.SampledRecords, made.SampleRows = sampled.Columns, sampled.SampledRecords, sampled.SampleRows
+		news := slices.DeleteFunc(made.Warnings, func(w string) bool { return slices.Contains(sampled.Warnings, w) })
+		made.Warnings = slices.Concat(sampled.Warnings, news)
+		return made, nil
+	}
+	return plan, err
+}
+
+// ConnectorWarnings returns those of a new table's plan that need no sample.
+func ConnectorWarnings(spec protocol.TableSpec) (warnings []string) {
+	if !spec.NeedsConnectorCheck() {
+		return nil
+	}
+	for _, s := range protocol.DebeziumSettings {
+		warnings = append(warnings, "without "+s.Setting+", "+s.Otherwise)
+	}
+	return append(warnings, "the table will be inexact until --connector-checked confirms that its source has these settings")
 }
 
 // PlanUpdate plans a [Client.Update].

@@ -47,26 +47,23 @@ type Created struct {
 	SampledRecords int        `json:"sampled_records"`
 	SampleRows     [][]string `json:"sample_rows,omitempty" doc:"a few rows, with a shortened text for each column"`
 	Warnings       []string   `json:"warnings,omitempty" doc:"how the table does not suit its topic"`
-}
-
-// SampleAndCreate is [Client.Create] after the broker has sampled the topic.
-func (c *Client) SampleAndCreate(ctx context.Context, spec protocol.TableSpec, dryRun bool) (Created, error) {
-	return c.create(ctx, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: spec, ValidateOnly: dryRun, Preview: true})
+	doubts         []string
 }
 
 func (c *Client) create(ctx context.Context, req *protocol.AlterTableRequest) (Created, error) {
-	const attempts = 5 // no broker may know yet of a topic that was just created
+	const attempts = 6 // a topic that was just created may be unknown yet, or have no leaders
 	pause := sleep.Backoff{Min: 50 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
 		t, preview, err := c.send(ctx, req)
-		if !errors.Is(err, kerr.UnknownTopicOrPartition) || req.ValidateOnly || attempt == attempts || pause.Wait(ctx) != nil {
+		early := errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.UnknownTopicOrPartition) && (req.Preview || !req.ValidateOnly)
+		if !early || attempt == attempts || pause.Wait(ctx) != nil {
 			t.Columns = preview.Columns
-			return Created{t, preview.Records, preview.Rows, preview.Warnings}, err
+			return Created{t, preview.Records, preview.Rows, preview.Warnings, preview.Doubts}, err
 		}
 	}
 }
 
-// Update sets a table's interval, upkeep, retention and history. The rest of spec must be as it is.
+// Update sets a table's settings that can change. The rest of spec must be as it is.
 func (c *Client) Update(ctx context.Context, spec protocol.TableSpec, dryRun bool) error {
 	_, err := c.alter(ctx, &protocol.AlterTableRequest{Op: protocol.UpdateTable, Spec: spec, ValidateOnly: dryRun})
 	return err
