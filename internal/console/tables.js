@@ -36,6 +36,7 @@ function tableList({ answer: said, tables: list }) {
 function tableDetail(t) {
   const fact = (name, value) => value && [h('dt', name), h('dd', value)], seconds = ms => ms > 0 && time(ms / 1000);
   const problems = [isStopped(t) && tableStop(t), t.lag_cause && tableProblem(`${t.name} is behind its topic`, t.lag_cause),
+    t.upkeep_problem && tableProblem('Its upkeep cannot run', t.upkeep_problem),
     t.connector_warnings && tableProblem('The connector lacks a setting', ...t.connector_warnings)].filter(Boolean);
   return [
     h('p.path', link('/tables', 'Tables')), title(`${t.namespace}.${t.name}`), answer(t.answer),

@@ -214,7 +214,7 @@ func TestHealth(t *testing.T) {
 		{Late: []health.LateGroup{{Name: "c", Kind: health.GroupWaits, Wait: &health.Wait{}}}, Churns: []rebalance.Churn{{Group: "d"}}},
 		{Tables: []health.Table{
 			{DescribedTable: protocol.DescribedTable{HasTopic: true, Table: protocol.Table{Pause: protocol.TablePause{Cause: protocol.TableGap}}}},
-			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000, RecentRows: 10, RecentUndecoded: 10}}},
+			{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{LagMs: 3_600_000, RecentRows: 10, RecentUndecoded: 10, Upkeep: "no"}}},
 		}},
 		{Mirrors: []protocol.MirrorStatus{{Problems: []string{"Bad."}, Partitions: []protocol.MirrorPartition{
 			{Problem: protocol.SourceTruncated}, {Problem: protocol.SourceRecreated}, {Problem: protocol.SourceDeleted},

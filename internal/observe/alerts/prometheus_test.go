@@ -211,6 +211,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a mirror stays paused", series{problem("mirror_lag", "warning"): from5}, firing{5: "", 6: "OttlaMirrorLag"}},
 		{"a table meets a gap", series{problem("table_paused", "warning"): from5}, firing{5: "", 6: "OttlaTablePaused"}},
 		{"a table's records do not decode", series{problem("table_undecoded", "warning"): from5}, firing{9: "", 10: "OttlaTableUndecoded"}},
+		{"a table's upkeep cannot run", series{problem("table_upkeep", "warning"): from5}, firing{9: "", 10: "OttlaTableUpkeep"}},
 		{"a table's store is away", series{problem("table_lag", "warning"): from5}, firing{9: "", 10: "OttlaTableLag"}},
 		{"retention waits", series{problem("retention_held", "warning"): from5}, firing{9: "", 10: "OttlaRetentionHeld"}},
 		{"a short disk ends the wait", series{problem("hold_overridden", "critical"): from5}, firing{5: "", 6: "OttlaHoldOverridden"}},

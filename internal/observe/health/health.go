@@ -75,6 +75,7 @@ const (
 	TablePaused      Kind = "table_paused"    // by its writer
 	TableLag         Kind = "table_lag"
 	TableUndecoded   Kind = "table_undecoded"
+	TableUpkeep      Kind = "table_upkeep"
 	WorkStalled      Kind = "work_stalled" // a duty that has no kind of its own
 
 	TopicNotCreated Kind = "topic_not_created" // clients wait for it
@@ -99,7 +100,7 @@ const (
 // this order.
 var Kinds = []Kind{NodeFailed, NoController, NodeAuthentication, LogDirFailed, Offline, UnderMinISR, TopicNotCreated, Truncated, CorruptRecords, NotInService, BrokerFenced, BrokerSick,
 	ControllerGone, WorkStalled, UnderReplicated, SchemaRegistry, LittleSpace, MemoryLimit, DiskSaturated, RemoteStorage, CertExpiry, AuditTrail, Charts, SetAside, UnusableSchemas, HangingTxn,
-	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupWaits, GroupRebalancing, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
+	MirrorHalted, MirrorLateWrites, MirrorBlocked, MirrorIncomplete, MirrorLag, MirrorNotReady, TablePaused, TableLag, TableUndecoded, TableUpkeep, HoldOverridden, QueueMissed, RetentionHeld, DeadLetterTopic, FailedJobs, QueueHeldUp, GroupWaits, GroupRebalancing, GroupStuck, GroupBehind, IncompleteLeader, ProtectionsOff, BeyondPermissions, MirrorReversed, OutsideFaultModel}
 
 // A Problem is something that is wrong. Its JSON is the console's problems[].
 type Problem struct {

@@ -28,7 +28,7 @@ const (
 func (f *Facts) ofTables() (out []Problem) {
 	for i := range f.Tables {
 		t := &f.Tables[i]
-		for _, p := range []Problem{t.problem(), t.undecoded()} {
+		for _, p := range []Problem{t.problem(), t.undecoded(), t.upkeep()} {
 			if p.Kind != "" {
 				p.Severity, p.OfNode, p.Path, p.subject = Warning, true, tablesPage, t.Table.Spec.Name
 				out = append(out, p)
@@ -36,6 +36,15 @@ func (f *Facts) ofTables() (out []Problem) {
 		}
 	}
 	return out
+}
+
+// upkeep reports upkeep that does not succeed, unless the table has a larger problem.
+func (t *Table) upkeep() Problem {
+	if t.Status.Upkeep == "" || t.Status.Problem != "" || t.Table.IsPaused() {
+		return Problem{}
+	}
+	return Problem{Kind: TableUpkeep, What: "The upkeep of a table cannot run",
+		Means: "Rows may outlast their retention, and files may pile up. `ottla table describe " + t.Table.Spec.Name + "` has the cause."}
 }
 
 // undecoded reports recent rows that did not decode, if their share has doubled or is the majority.

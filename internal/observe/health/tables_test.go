@@ -45,6 +45,13 @@ func TestRewritingIsNamedAsTheCauseOfLag(t *testing.T) {
 	}
 }
 
+func TestUpkeepThatCannotRun(t *testing.T) {
+	f := Facts{Tables: []Table{{DescribedTable: protocol.DescribedTable{HasTopic: true, Status: protocol.TableStatus{Upkeep: "a secret"}}}}}
+	if got := f.ofTables(); len(got) != 1 || got[0].Kind != TableUpkeep || strings.Contains(got[0].Means, "secret") {
+		t.Errorf("the problems are %+v", got)
+	}
+}
+
 func TestRisingShareOfUndecodedRows(t *testing.T) {
 	for name, c := range map[string]struct {
 		earlier, recent int64 // of 10,000 rows each
