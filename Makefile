@@ -113,7 +113,7 @@ registry: ## the schema registry with the clients of `make interop`, and with th
 pipelines: ## Flink, Debezium, Canal and OpenSearch, each killed on the way, as is the broker; some minutes. AGAINST=apache runs them on Apache Kafka
 	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 30m -run 'TestFlink|TestDebezium|TestCanal|TestSearch' -v ./interop
 
-tables: ## by hand: PyIceberg, chdb and Spark read tables through both catalogs, on a directory and on S3; tables follow PostgreSQL and MariaDB through Debezium and Canal, with migrations and kills. It needs micromamba. RUN=regexp picks tests, SEED=7 other changes, HISTORIES=9 fewer than 100
+tables: ## by hand: PyIceberg, chdb, DuckDB and Spark read and change tables in the built-in catalog, Iceberg's and Nessie; tables follow PostgreSQL and MariaDB through Debezium and Canal, with migrations and kills. It needs micromamba. RUN=regexp picks tests, SEED=7 other changes, HISTORIES=9 fewer than 100
 	go -C test/e2e test -count=1 -tags 'interop pipelines' -timeout 1h -run '$(or $(RUN),TestTable)' -v ./interop -java-only -seed $(or $(SEED),1) -histories $(or $(HISTORIES),100)
 
 mirroring: ## by hand: producers, Java consumers, Kafka Streams and Flink move over by a mirror from Apache Kafka 4.4, 2.8 and 2.1, and topics go back; some minutes. RUN=regexp picks tests, such as TestMirror/2.8/flink

@@ -32,7 +32,7 @@ func TestTableOfDebezium(t *testing.T) {
 	})
 }
 
-// TestTableOfCanal does the same through Canal, whose changed keys cross partitions.
+// TestTableOfCanal does the same through Canal, in three partitions. So a changed key pauses it.
 func TestTableOfCanal(t *testing.T) {
 	c, position := startCapture(t), t.TempDir()
 	p := &pipeline{flags: []string{"-Dlogback.configurationFile=pipelines/canal/logback.xml"}}
@@ -48,11 +48,12 @@ const captureTopic, captureTable = "db.shop.orders", "db_shop_orders"
 // A capture is a database with random changes, and a cluster that keeps them as a table.
 type capture struct {
 	lake
-	site    *site
-	shop    *shop
-	random  *rand.Rand
-	columns []shopColumn // besides id and note
-	serial  int          // of the last statement. It is in the note of each row that this wrote
+	site      *site
+	shop      *shop
+	random    *rand.Rand
+	columns   []shopColumn // besides id and note
+	keepsKeys bool
+	serial    int // of the last statement. It is in the note of each row that this wrote
 }
 
 // A shopColumn is a column of the orders.
@@ -93,7 +94,8 @@ func startCapture(t *testing.T) *capture {
 // follow changes the database while the connector, the table's writer and the other nodes are
 // killed in turn. After each of these the table must equal the database's.
 func (c *capture) follow(t *testing.T, mode string, startConnector func() (kill func())) {
-	c.site.table(t, "create", captureTopic, "--mode", mode, "--interval", "1s")
+	c.site.table(t, "create", captureTopic, "--mode", mode, "--interval", "1s", "--yes")
+	c.keepsKeys = mode == "canal"
 	c.change(t)
 	kill := startConnector()
 	c.same(t, "the start")
@@ -121,6 +123,10 @@ func (c *capture) follow(t *testing.T, mode string, startConnector func() (kill 
 		})
 		c.change(t)
 		c.same(t, fmt.Sprint("the restart of node ", id))
+	}
+	if c.keepsKeys {
+		c.shop.sql(t, "UPDATE orders SET id = -1 ORDER BY id LIMIT 1")
+		c.site.awaitTable(t, captureTable, func(s tableStatus) string { return firstDifference(s.Cause, "bad_record") })
 	}
 }
 
@@ -153,7 +159,9 @@ func (c *capture) change(t *testing.T) {
 		case 0:
 			statement = "DELETE FROM orders " + some
 		case 1:
-			statement = fmt.Sprintf("UPDATE IGNORE orders SET id = %d, %s %s", c.random.IntN(keys), set, some)
+			if !c.keepsKeys {
+				statement = fmt.Sprintf("UPDATE IGNORE orders SET id = %d, %s %s", c.random.IntN(keys), set, some)
+			}
 		case 2, 3:
 			statement = "UPDATE orders SET " + set + " " + some
 		}

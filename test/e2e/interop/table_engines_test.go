@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,11 +21,12 @@ import (
 // engines are the programs that read Iceberg tables.
 type engines struct {
 	s3Port int
-	python *toolbox // PyIceberg and chdb
+	python *toolbox // PyIceberg, chdb and DuckDB
+	java   *toolbox // Iceberg's library; nil before startJava
 	spark  *toolbox // nil before startSpark
 }
 
-// startEngines starts PyIceberg and chdb. It gives all later processes of the test keys and an S3
+// startEngines starts those in Python. It gives all later processes of the test keys and an S3
 // endpoint on the loopback address, so that none falls back to Amazon's.
 func startEngines(t *testing.T) *engines {
 	t.Helper()
@@ -41,7 +43,7 @@ func startEngines(t *testing.T) *engines {
 	} {
 		t.Setenv(key, value)
 	}
-	e.python = startToolbox(t, exec.Command(filepath.Join(env, "bin", "python"), "pipelines/table-readers/read.py"))
+	e.python = startToolbox(t, exec.Command(filepath.Join(env, "bin", "python"), "pipelines/table-readers/read.py", t.TempDir()))
 	return e
 }
 
@@ -71,6 +73,45 @@ func (e *engines) startSpark(t *testing.T) {
 	}
 	spark := p.java(t, "Spark")
 	e.spark = &toolbox{spark, bufio.NewReader(spark.out)}
+}
+
+func (e *engines) startJava(t *testing.T) {
+	t.Helper()
+	p := &pipeline{}
+	p.jars, p.classes = programs(t, "iceberg-catalog")
+	plan := p.java(t, "Plan")
+	e.java = &toolbox{plan, bufio.NewReader(plan.out)}
+}
+
+// startNessie starts a server whose warehouse is in the bucket of startS3, and returns its URL.
+func (e *engines) startNessie(t *testing.T) string {
+	t.Helper()
+	pom, err := os.ReadFile("pipelines/nessie/pom.xml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	jars, err := testenv.Jars(t.Context(), "pipeline-nessie", pom)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const s3 = "nessie.catalog.service.s3.default-options."
+	p, port := &pipeline{jars: jars}, fmt.Sprint(freePort(t))
+	for _, option := range []string{
+		"quarkus.http.host=127.0.0.1", "quarkus.http.port=" + port, "quarkus.management.host=127.0.0.1", fmt.Sprint("quarkus.management.port=", freePort(t)),
+		"quarkus.otel.sdk.disabled=true", "quarkus.log.console.stderr=true", "nessie.version.store.type=IN_MEMORY",
+		"nessie.catalog.default-warehouse=lake", "nessie.catalog.warehouses.lake.location=s3://lake/tables",
+		s3 + "region=us-east-1", s3 + "endpoint=" + e.s3URL(), s3 + "path-style-access=true", s3 + "request-signing-enabled=false",
+		s3 + "access-key=urn:nessie-secret:quarkus:keys", "keys.name=test", "keys.secret=testtest",
+	} {
+		p.flags = append(p.flags, "-D"+option)
+	}
+	p.java(t, "io.quarkus.runner.GeneratedMain")
+	url := "http://127.0.0.1:" + port + "/iceberg"
+	eventually(t, "Nessie responds", func() bool {
+		response, err := http.Get(url + "/v1/config")
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+	return url
 }
 
 // startCatalog starts Apache Iceberg's REST catalog, and returns its URL.
@@ -107,7 +148,7 @@ func (l lake) attachSpark(t *testing.T) {
 func (l lake) check(t *testing.T, name, columns, where, want string) {
 	t.Helper()
 	got := map[string]string{}
-	for _, engine := range []string{"pyiceberg", "chdb"} {
+	for _, engine := range []string{"pyiceberg", "chdb", "duckdb"} {
 		got[engine] = l.python.run(t, engine, l.url, l.namespace+"."+name, columns, where)
 	}
 	if l.spark != nil {
@@ -118,6 +159,27 @@ func (l lake) check(t *testing.T, name, columns, where, want string) {
 			t.Errorf("%s, %s WHERE %s: %s", engine, name, where, diff)
 		}
 	}
+}
+
+// alter runs an action of read.py that commits. It tries again if ottla's commit comes first.
+func (l lake) alter(t *testing.T, action, name, column, where string) {
+	t.Helper()
+	var failure string
+	for range 5 {
+		if failure = l.python.run(t, action+"?", l.url, l.namespace+"."+name, column, where); !strings.Contains(failure, "(") {
+			return
+		}
+	}
+	t.Fatalf("%s of %s: %s", action, name, failure)
+}
+
+// plan has Iceberg's Java library parse a table. It counts the data files, and those with deletes.
+func (l lake) plan(t *testing.T, name string) (files, withDeletes int) {
+	t.Helper()
+	if _, err := fmt.Sscan(l.java.run(t, l.url, l.namespace+"."+name), &files, &withDeletes); err != nil {
+		t.Fatal(err)
+	}
+	return files, withDeletes
 }
 
 // await waits until some columns of a table have the lines of want. A pause fails the test.
@@ -137,6 +199,7 @@ func (l lake) await(t *testing.T, b *broker, name, columns, want string) {
 // A tableStatus is the output of `ottla table describe`.
 type tableStatus struct {
 	State, Cause, Message string
+	Upkeep                string `json:"upkeep_problem"`
 	Writer                int32
 	Rows                  int
 }

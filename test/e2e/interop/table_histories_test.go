@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -21,9 +22,9 @@ import (
 var historyCount = flag.Int("histories", 100, "of TestTableHistories, for all sources together")
 
 // TestTableHistories draws histories of inserts, updates, deletes, changed keys and migrations on
-// real databases, and kills connectors and nodes. After each migration two readers must find each
-// table equal to the database, or it is paused and they do after its advice was followed. No
-// repeated change may pause a table: see [warehouse.repeat].
+// real databases, and kills connectors and nodes. Other engines delete and compact meanwhile. After
+// each migration two readers must find each table equal to the database, or it is paused and they
+// do after its advice was followed. For repeated changes, see [warehouse.repeat].
 func TestTableHistories(t *testing.T) {
 	sources := []struct {
 		name  string
@@ -32,8 +33,12 @@ func TestTableHistories(t *testing.T) {
 	for i, s := range sources {
 		t.Run(s.name, func(t *testing.T) {
 			w := &warehouse{lake: lake{engines: startEngines(t), namespace: "ottla"}, drawn: map[string]int{}, paused: map[string]int{}}
-			w.site = startSite(t, "ottla.table.store.url=file://"+t.TempDir())
-			w.source, w.url = s.start(t, w.site), "http://"+w.site.consoles[0]+"/iceberg"
+			w.startJava(t)
+			if i != int(*changesSeed)%len(sources) { // One source has the built-in catalog, which is read-only.
+				w.url, w.others = startCatalog(t), rand.New(rand.NewPCG(*changesSeed, math.MaxUint64))
+			}
+			w.site = startSite(t, "ottla.table.store.url=file://"+t.TempDir(), "ottla.table.catalog.url="+w.url)
+			w.source, w.url = s.start(t, w.site), cmp.Or(w.url, "http://"+w.site.consoles[0]+"/iceberg")
 			for n := i; n < *historyCount; n += len(sources) {
 				w.histories = append(w.histories, &history{Rand: rand.New(rand.NewPCG(*changesSeed, uint64(n))), name: fmt.Sprint("h", n), postgres: w.postgres})
 			}
@@ -48,7 +53,8 @@ type warehouse struct {
 	*source
 	site          *site
 	histories     []*history
-	kill          func() // of the running connector
+	others        *rand.Rand // draws the commits of other engines; nil if they cannot commit
+	kill          func()     // of the running connector
 	ticks         int
 	drawn, paused map[string]int // by migration
 }
@@ -75,7 +81,7 @@ func (w *warehouse) run(t *testing.T) {
 			partitions = 3
 		}
 		w.createTopic(t, w.topic(h), partitions)
-		w.site.table(t, "create", w.topic(h), "--name", h.name, "--mode", w.mode, "--interval", "3s")
+		w.createTable(t, h, h.name)
 	}
 	w.kill = w.start(t, false)
 	defer func() { w.kill() }()
@@ -83,6 +89,7 @@ func (w *warehouse) run(t *testing.T) {
 		t.Fatalf("paused before a migration: %v", paused)
 	}
 	for round := range 3 {
+		w.meddle(t)
 		repeats := round == 1
 		if repeats {
 			w.awaitFlush(t)
@@ -116,6 +123,36 @@ func (w *warehouse) run(t *testing.T) {
 	w.report(t)
 }
 
+// meddle gives each table a commit of another engine. The database deletes the same rows.
+func (w *warehouse) meddle(t *testing.T) {
+	t.Helper()
+	if w.others == nil {
+		return
+	}
+	w.each(t, func(h *history) string {
+		id := w.others.IntN(historyKeys)
+		some := fmt.Sprintf("id >= %d AND id < %d", id, id+5)
+		switch w.others.IntN(4) {
+		case 0: // If ottla missed its deletes, the witnesses would be there twice.
+			w.alter(t, "duckdb-update", h.name, "n", fmt.Sprint("id >= ", id))
+			return ""
+		case 1:
+			w.alter(t, "pyiceberg-overwrite", h.name, "-", "true")
+			return ""
+		case 2:
+			w.alter(t, "duckdb-delete", h.name, "-", some)
+		default:
+			w.alter(t, "pyiceberg-overwrite", h.name, "-", "NOT ("+some+")")
+		}
+		return "DELETE FROM " + h.name + " WHERE " + some + ";\n"
+	})
+}
+
+func (w *warehouse) createTable(t *testing.T, h *history, name string) {
+	t.Helper()
+	w.site.table(t, "create", w.topic(h), "--name", name, "--mode", w.mode, "--interval", "3s", fmt.Sprint("--connector-checked=", w.mode == "debezium"))
+}
+
 // restart waits until the new connector has caught up.
 func (w *warehouse) restart(t *testing.T, forgetful bool) {
 	t.Helper()
@@ -125,24 +162,35 @@ func (w *warehouse) restart(t *testing.T, forgetful bool) {
 }
 
 // repeat rebuilds the paused tables while the connector is forgetful. That sends the last migration
-// of every table again, before the snapshot and after it.
+// of every table again, with Debezium before the snapshot and after it. It must pause no table,
+// except a rebuilt one of Canal, whose changes have no positions.
 func (w *warehouse) repeat(t *testing.T, paused map[*history]listedTable) {
 	t.Helper()
-	w.remedy(t, paused, "incremental", func() { w.restart(t, true) })
+	canal := w.signal == nil
+	w.remedy(t, paused, "incremental", func() {
+		if !canal {
+			w.restart(t, true)
+		}
+	})
 	ends := map[*history]int64{}
 	for _, h := range w.histories {
 		ends[h] = w.ends(t, w.topic(h))
 	}
 	w.restart(t, false)
 	w.awaitFlush(t)
-	for h, s := range w.settle(t, w.histories, "") {
-		t.Fatalf("%s is paused by repeated changes: %s", h.name, s.Message)
+	again := w.settle(t, w.histories, "")
+	for h, s := range again {
+		if _, rebuilt := paused[h]; !canal || !rebuilt {
+			t.Fatalf("%s is paused by repeated changes: %s", h.name, s.Message)
+		}
 	}
+	t.Logf("repeated changes paused %d of %d rebuilt tables", len(again), len(paused))
 	for _, h := range w.histories {
 		if w.ends(t, w.topic(h)) == ends[h] {
 			t.Errorf("the connector has repeated no change of %s", h.name)
 		}
 	}
+	w.remedy(t, again, "incremental", func() {})
 }
 
 func (w *warehouse) createTopic(t *testing.T, name string, partitions int32) {
@@ -227,6 +275,7 @@ func (w *warehouse) reveal(t *testing.T, round int) {
 type listedTable struct {
 	Name, State, Message, Advice string
 	Inexact, Rebuilding          bool
+	Upkeep                       string `json:"upkeep_problem"`
 	Lag                          int
 	Commit                       string `json:"last_commit"`
 }
@@ -251,7 +300,7 @@ func (w *warehouse) settle(t *testing.T, histories []*history, suffix string) ma
 			case s.State == "paused":
 				paused[h] = s
 				delete(open, h)
-			case s.Lag == 0 && !s.Rebuilding && !s.Inexact && s.Commit != compared[h]:
+			case s.Lag == 0 && !s.Rebuilding && !s.Inexact && s.Upkeep == "" && s.Commit != compared[h]:
 				if open[h], compared[h] = w.difference(t, h, s.Name), s.Commit; open[h] == "" {
 					delete(open, h)
 				}
@@ -279,6 +328,7 @@ func (w *warehouse) difference(t *testing.T, h *history, table string) string {
 			return reader + " reads " + names + ": " + diff
 		}
 	}
+	w.plan(t, table)
 	return ""
 }
 
@@ -328,7 +378,7 @@ func (w *warehouse) readAgain(t *testing.T) {
 	t.Helper()
 	histories := slices.DeleteFunc(slices.Clone(w.histories), func(h *history) bool { return h.pauses > 0 })
 	for _, h := range histories {
-		w.site.table(t, "create", w.topic(h), "--name", h.name+"_later", "--mode", w.mode, "--interval", "3s")
+		w.createTable(t, h, h.name+"_later")
 	}
 	paused := w.settle(t, histories, "_later")
 	for h, s := range paused {

@@ -4,14 +4,15 @@ package interop
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// TestTableReaders has PyIceberg, chdb and Spark read an append table and a current-state table of
-// one topic, in each catalog and store. See `make tables`.
+// TestTableReaders has PyIceberg, chdb, DuckDB and Spark read an append table and a current-state
+// table of one topic, in each catalog and store. See `make tables`.
 func TestTableReaders(t *testing.T) {
 	e := startEngines(t)
 	e.startSpark(t)
@@ -23,8 +24,13 @@ func TestTableReaders(t *testing.T) {
 		{"external_s3", external, s3},
 		{"builtin_s3", "", s3},
 		{"external_directory", external, "file://" + t.TempDir()},
+		{"nessie_s3", "", s3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			nessie := c.name == "nessie_s3"
+			if nessie {
+				c.catalog = e.startNessie(t)
+			}
 			console, registry := fmt.Sprint("127.0.0.1:", freePort(t)), fmt.Sprint("127.0.0.1:", freePort(t))
 			b := startBroker(t, t.TempDir(), "ottla.console.listener="+console, "ottla.schema.registry.listener="+registry,
 				"ottla.table.namespace="+c.name, "ottla.table.catalog.url="+c.catalog, "ottla.table.store.url="+c.store, "transaction.state.log.num.partitions=1")
@@ -41,7 +47,9 @@ func TestTableReaders(t *testing.T) {
 			r.topic.evolve(t)
 			r.grow(t)
 			r.attachSpark(t)
-			if c.catalog != "" { // the built-in catalog is read-only
+			if nessie {
+				r.withoutBranches(t)
+			} else if c.catalog != "" { // the built-in catalog is read-only
 				r.compactAndExpire(t)
 				r.rollBack(t)
 			}
@@ -101,6 +109,27 @@ func (r *tableRun) compactAndExpire(t *testing.T) {
 	for name := range r.tables() {
 		r.call(t, "rewrite_data_files", name, all+", strategy => 'sort', sort_order => 'id DESC'")
 		r.call(t, "expire_snapshots", name, "older_than => TIMESTAMP '"+time.Now().Format(time.RFC3339Nano)+"'")
+	}
+	r.grow(t)
+}
+
+// withoutBranches is for a catalog that shows only the current snapshot, and deletes no files.
+func (r *tableRun) withoutBranches(t *testing.T) {
+	t.Helper()
+	for args, want := range map[string]string{
+		"rebuild events_latest --yes": "cannot be rebuilt", "create events --mode last-value --name events_2": "can never be rebuilt",
+	} {
+		out, _ := exec.Command(ottla, strings.Fields("table "+args+" -b "+r.broker.address)...).CombinedOutput()
+		if !strings.Contains(string(out), want) {
+			t.Errorf("table %s prints %s", args, out)
+		}
+	}
+	r.broker.awaitTable(t, "events_2", func(s tableStatus) string {
+		return firstDifference(fmt.Sprint(s.Rows, strings.Contains(s.Upkeep, "gc.enabled")), fmt.Sprint(eventKeys, true))
+	})
+	r.catchUp(t)
+	for name := range r.tables() {
+		r.call(t, "rewrite_data_files", name, "options => map('rewrite-all', 'true')")
 	}
 	r.grow(t)
 }
