@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,7 +65,8 @@ func (e *engines) startS3(t *testing.T) {
 
 func (e *engines) startSpark(t *testing.T) {
 	t.Helper()
-	p := &pipeline{flags: []string{"-Xmx1g", "-Djava.io.tmpdir=" + t.TempDir()}}
+	// Iceberg's vectorized reader needs Unsafe, which Netty avoids unless it is allowed.
+	p := &pipeline{flags: []string{"-Xmx1g", "-Djava.io.tmpdir=" + t.TempDir(), "--sun-misc-unsafe-memory-access=allow"}}
 	p.jars, p.classes = programs(t, "spark")
 	for _, name := range []string{"java.lang", "java.lang.invoke", "java.net", "java.nio", "java.util", "sun.nio.ch", "sun.util.calendar"} {
 		p.flags = append(p.flags, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
@@ -105,13 +105,11 @@ func (e *engines) startNessie(t *testing.T) string {
 	} {
 		p.flags = append(p.flags, "-D"+option)
 	}
-	p.java(t, "io.quarkus.runner.GeneratedMain")
-	url := "http://127.0.0.1:" + port + "/iceberg"
-	eventually(t, "Nessie responds", func() bool {
-		response, err := http.Get(url + "/v1/config")
-		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
-	})
-	return url
+	server := p.java(t, "io.quarkus.runner.GeneratedMain")
+	if !within(3*patience, func() bool { return strings.Contains(server.errs.String(), "Listening on") }) { // It starts slowly.
+		t.Fatalf("Nessie does not start:\n%s", server.errs)
+	}
+	return "http://127.0.0.1:" + port + "/iceberg"
 }
 
 // startCatalog starts Apache Iceberg's REST catalog, and returns its URL.
