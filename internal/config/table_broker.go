@@ -122,7 +122,7 @@ var brokerKeys = []Key{
 	{Name: "listener.security.protocol.map", Type: String, Default: to("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), Mode: PerBroker, State: Honoured,
 		Doc: "Security protocol of each listener name."},
 	{Name: "listeners", Type: List, Default: to("PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"), Rule: filled(), Mode: PerBroker, State: Honoured,
-		Doc: "Addresses that this node listens on, each as NAME://host:port."},
+		Doc: "Addresses that this node listens on, each as NAME://host:port. At localhost, and for clients by default, that includes ::1."},
 	{Name: "log.cleaner.backoff.ms", Type: Long, Default: to("15000"), Rule: atLeast(0), Mode: ClusterWide, State: Honoured,
 		Doc: "Backoff of the log cleaner when there is nothing to compact, in milliseconds."},
 	{Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: to("134217728"), Mode: ClusterWide, State: Honoured,

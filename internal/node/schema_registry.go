@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/auth"
+	"ottla/internal/base/loopback"
 	"ottla/internal/base/rebinding"
 	"ottla/internal/broker/hosting"
 	"ottla/internal/capacity"
@@ -51,7 +52,7 @@ func (b *brokerRole) startSchemaRegistry(ctx context.Context) (service, error) {
 	}
 	listen := n.options.Listen
 	if listen == nil {
-		listen = new(net.ListenConfig).Listen
+		listen = loopback.Listen
 	}
 	plain, err := listen(ctx, "tcp", address)
 	if err != nil {

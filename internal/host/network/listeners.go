@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/base/errno"
+	"ottla/internal/base/loopback"
 	"ottla/internal/capacity"
 	"ottla/internal/config"
 	"ottla/internal/host/logging"
@@ -62,7 +63,7 @@ type Listeners struct {
 // NewListeners returns the listeners of a node. They have no sockets yet.
 func NewListeners(o ListenerOptions) *Listeners {
 	if o.Listen == nil {
-		o.Listen = new(net.ListenConfig).Listen
+		o.Listen = loopback.Listen
 	}
 	s, c := &Listeners{o: o, view: o.View, logger: o.Loggers.Named("broker")}, o.View.Static
 	s.Server = transport.NewServer(transport.Options{
@@ -135,7 +136,11 @@ const defaultPortTries = 20
 func (s *Listeners) bind(ctx context.Context, l *listener) (err error) {
 	e := l.Endpoint
 	for try := 0; ; try++ {
-		l.net, err = s.o.Listen(ctx, "tcp", e.HostPort())
+		address := e.HostPort()
+		if l.defaulted && l.kind == protocol.OnBroker { // clients are told to use localhost:9092
+			address = loopback.Both(address)
+		}
+		l.net, err = s.o.Listen(ctx, "tcp", address)
 		if err == nil {
 			break
 		}
