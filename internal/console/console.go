@@ -46,6 +46,7 @@ import (
 
 	"ottla/internal/audit"
 	"ottla/internal/base/errno"
+	"ottla/internal/base/loopback"
 	"ottla/internal/base/rebinding"
 	"ottla/internal/base/sysinfo"
 	"ottla/internal/console/pages"
@@ -137,7 +138,11 @@ const (
 // address that was configured. For the default address, Listen logs a warning and returns nil and
 // nil, so that a second node can start on the same machine.
 func Listen(address string, isDefault bool, logger *slog.Logger) (net.Listener, error) {
-	l, err := net.Listen("tcp", address)
+	bind := address
+	if isDefault {
+		bind = loopback.Both(address)
+	}
+	l, err := loopback.Listen(context.Background(), "tcp", bind)
 	switch {
 	case err == nil:
 		return l, nil
@@ -207,7 +212,7 @@ func (s *Server) ServeTLS(address string) (url string, err error) {
 		}
 		return config, nil
 	}
-	l, err := net.Listen("tcp", address)
+	l, err := loopback.Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return "", fmt.Errorf("listen on ottla.console.tls.listener: %w", err)
 	}
