@@ -5,21 +5,16 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"ottla/internal/base/javaregexp"
 )
 
 // A rule of ssl.principal.mapping.rules makes the name of a user from a distinguished name. The
 // zero rule is DEFAULT, which takes it as it is.
 type rule struct {
-	whole   *regexp.Regexp // has to match the whole name
-	pattern *regexp.Regexp // each match in it is replaced
-	with    []piece
-	change  func(string) string // to lower or upper case; nil for neither
-}
-
-// A piece of a replacement is a text or, if that is empty, a group of the pattern.
-type piece struct {
-	text  string
-	group int
+	whole    *regexp.Regexp // has to match the whole name
+	replacer *javaregexp.Replacer
+	change   func(string) string // to lower or upper case; nil for neither
 }
 
 // parseRules parses ssl.principal.mapping.rules: DEFAULT, or RULE:pattern/replacement/ with L or U
@@ -52,13 +47,10 @@ func parseRule(text string) (r rule, rest string, err error) {
 	if !ok || !both {
 		return r, "", errors.New("it lacks a slash: one ends the pattern, one the replacement")
 	}
-	if r.pattern, err = regexp.Compile(pattern); err != nil {
+	if r.replacer, err = javaregexp.NewReplacer(pattern, with); err != nil {
 		return r, "", err
 	}
-	if r.whole, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
-		return r, "", err
-	}
-	if r.with, err = parseReplacement(with, r.pattern.NumSubexp()); err != nil {
+	if r.whole, err = javaregexp.Whole(pattern); err != nil {
 		return r, "", err
 	}
 	if after, ok := strings.CutPrefix(rest, "L"); ok {
@@ -82,41 +74,10 @@ func cutSlash(text string) (before, after string, found bool) {
 	return text, "", false
 }
 
-// parseReplacement parses a text with $1 for a group of the pattern. A group that is not there
-// stands for itself, unless there is none at all.
-func parseReplacement(text string, groups int) (out []piece, err error) {
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == '\\' && i+1 < len(text):
-			i++
-			out = append(out, piece{text: text[i : i+1]})
-		case c != '$':
-			out = append(out, piece{text: text[i : i+1]})
-		case i+1 == len(text) || !isDigit(text[i+1]):
-			return nil, errors.New(`a dollar sign must be followed by the number of a group; write \$ for the sign itself`)
-		case int(text[i+1]-'0') <= groups:
-			i++
-			n := int(text[i] - '0')
-			for i+1 < len(text) && isDigit(text[i+1]) && 10*n+int(text[i+1]-'0') <= groups {
-				i++
-				n = 10*n + int(text[i]-'0')
-			}
-			out = append(out, piece{group: n})
-		case groups == 0:
-			return nil, fmt.Errorf("the pattern has no group for $%c: put parentheses around what is meant", text[i+1])
-		default:
-			out = append(out, piece{text: "$"})
-		}
-	}
-	return out, nil
-}
-
-func isDigit(c byte) bool { return '0' <= c && c <= '9' }
-
 // mapName returns the user that the first rule which fits makes of a distinguished name.
 func mapName(rules []rule, name string) (string, error) {
 	for _, r := range rules {
-		if r.pattern == nil {
+		if r.replacer == nil {
 			return name, nil
 		}
 		if r.whole.MatchString(name) {
@@ -127,22 +88,9 @@ func mapName(rules []rule, name string) (string, error) {
 }
 
 func (r *rule) apply(name string) string {
-	var out strings.Builder
-	end := 0
-	for _, match := range r.pattern.FindAllStringSubmatchIndex(name, -1) {
-		out.WriteString(name[end:match[0]])
-		for _, p := range r.with {
-			if p.text != "" {
-				out.WriteString(p.text)
-			} else if from := match[2*p.group]; from >= 0 {
-				out.WriteString(name[from:match[2*p.group+1]])
-			}
-		}
-		end = match[1]
-	}
-	out.WriteString(name[end:])
+	name = r.replacer.Replace(name, -1)
 	if r.change != nil {
-		return r.change(out.String())
+		return r.change(name)
 	}
-	return out.String()
+	return name
 }
