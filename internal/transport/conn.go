@@ -247,7 +247,7 @@ func (c *Conn) serve(s *slot, size int, progress time.Duration) error {
 	}
 	s.req.Received = time.Now()
 	c.lastActive.Store(s.req.Received.UnixNano())
-	if l := &c.peer.login; l.exchange != nil && l.bare {
+	if l := &c.peer.login; l.exchange != nil && l.bare || l.beginsBareGSSAPI(s.frame.buf.b) {
 		return c.serveBare(s)
 	}
 	body, err := c.parseHeader(s)

@@ -211,13 +211,29 @@ func (l *login) deny(c *Conn, mechanism string, why error) {
 	l.failed = refuse("login_failed", "%s: %w", mechanism, why)
 }
 
-// A bareAnswer is what a client is sent that logs in without Kafka's headers.
+// beginsBareGSSAPI starts the login of a client that sends its Kerberos token without any
+// handshake, as sarama does. No request begins with the tag of such a token (RFC 2743, 3.1).
+func (l *login) beginsBareGSSAPI(frame []byte) bool {
+	if l.rules == nil || l.mechanism != "" || len(frame) == 0 || frame[0] != 0x60 {
+		return false
+	}
+	begin, offered := l.rules.Mechanisms()[sasl.GSSAPI]
+	if offered {
+		l.mechanism, l.exchange, l.bare = sasl.GSSAPI, begin(), true
+	}
+	return offered
+}
+
+// A bareAnswer is what a client is sent that logs in without Kafka's headers. nil sends no frame.
 type bareAnswer []byte
 
 func (bareAnswer) Key() int16 { return keySASLAuthenticate }
 func (bareAnswer) Abandon()   {}
 
 func (b bareAnswer) WriteFrame(w *FrameConn) error {
+	if b == nil {
+		return nil
+	}
 	_, err := w.Write(binary.BigEndian.AppendUint32(nil, uint32(len(b))))
 	if err == nil {
 		_, err = w.Write(b)
@@ -239,6 +255,9 @@ func (c *Conn) serveBare(s *slot) error {
 		case <-c.ctx.Done():
 		}
 		return l.failed
+	}
+	if l.mechanism == sasl.GSSAPI && l.complete() { // the client has the last word (RFC 4752, 3.1)
+		answer = nil
 	}
 	s.req.API, _ = protocol.Lookup(keySASLAuthenticate)
 	s.req.Conn, s.req.Wake, s.req.slot = c, c.answers.wake, s
