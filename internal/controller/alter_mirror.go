@@ -180,6 +180,9 @@ func (t *turn) checkMirror(s *protocol.MirrorSpec) error {
 		return refuse(kerr.InvalidRequest, "The sync interval of a mirror is from %d ms to an hour, not %d ms.", minMirrorSyncMs, s.SyncMs)
 	case s.ACLs && !t.hasAuthorizer():
 		return refuse(kerr.SecurityDisabled, "ACLs cannot follow: this cluster has no authorizer.class.name.")
+	case settingsMap(s.SourceConfig)["sasl.mechanism"] == "GSSAPI" && !t.image().AtLatestLevel():
+		return refuse(kerr.InvalidRequest, "A mirror with Kerberos needs level %d of %s. Upgrade all nodes, and run `ottla cluster upgrade`.",
+			protocol.OttlaVersionLatest, protocol.FeatureOttla)
 	}
 	if s.ReplicationFactor > 0 {
 		if brokers := t.placer().brokers; int(s.ReplicationFactor) > brokers {

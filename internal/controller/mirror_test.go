@@ -108,3 +108,17 @@ func TestMirrorsAndOtherBrokers(t *testing.T) {
 		t.Errorf("create beside a broker of Apache Kafka: %+v", resp)
 	}
 }
+
+// The previous release would store such a mirror, and could not connect to its source.
+func TestMirrorWithKerberosNeedsTheLatestLevel(t *testing.T) {
+	spec := protocol.MirrorSpec{Name: "m", Source: "source:9092", SourceClusterID: "source", Topics: ".*",
+		SourceConfig: []protocol.Setting{{Key: "sasl.mechanism", Value: "GSSAPI"}}}
+	for level, refused := range map[protocol.OttlaVersion]bool{protocol.OttlaVersionLatest - 1: true, protocol.OttlaVersionLatest: false} {
+		s := newMirrorScript(t)
+		turn := newTurn(&s.world, s.img, s.now)
+		turn.emit(metadata.OttlaVersionRecord(level))
+		if err := turn.checkMirror(&spec); (err != nil) != refused {
+			t.Errorf("level %d: %v", level, err)
+		}
+	}
+}
