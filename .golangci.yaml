@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [browser, chaos, conformance, ecosystem, install, interop, kubernetes, legacy, mirroring, pipelines, prometheus, registry, release, signin, slow, spec, stores, upgrade]
+  build-tags: [browser, chaos, conformance, ecosystem, install, interop, kerberos, kubernetes, legacy, mirroring, pipelines, prometheus, registry, release, signin, slow, spec, stores, upgrade]
   relative-path-mode: cfg
 
 linters:

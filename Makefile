@@ -208,6 +208,10 @@ legacy: ## by hand, as root: each legacy API version beside Apache Kafka 3.9.1; 
 bench-legacy: build ## a broker's CPU time for a GB by Produce 2, beside today's version; some minutes. QUICK=1 only checks that it works
 	go run ./test/bench/legacy $(if $(QUICK),-mb 20)
 
+.PHONY: kerberos
+kerberos: ## by hand, as root: Java, librdkafka, sarama, commands and a mirror with tickets of MIT's KDC; a cluster of Apache Kafka with Kerberos is taken over. RUN=regexp picks tests
+	go -C test/e2e test -count=1 -tags kerberos -timeout 30m -v -run '$(RUN)' ./kerberos
+
 .PHONY: sign-in
 sign-in: ## by hand: sign-in at Keycloak, the guide's block on nginx, and groups' ACLs after a return to Apache Kafka
 	go test -count=1 -tags signin -timeout 30m -v ./test/signin

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/auth/certs"
+	"ottla/internal/auth/kerberos"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/observe/health"
@@ -45,7 +46,7 @@ func (a *app) configCheck() *cobra.Command {
 				return err
 			}
 			if c, err := config.Parse(a.sources(from, args)); err == nil {
-				for _, try := range []func(*config.Config) (errs, warnings []string){tryDirs, tryCertificates} {
+				for _, try := range []func(*config.Config) (errs, warnings []string){tryDirs, tryCertificates, tryKeytabs} {
 					errs, warnings := try(c)
 					report.Errors, report.Warnings = append(report.Errors, errs...), append(report.Warnings, warnings...)
 				}
@@ -167,6 +168,14 @@ func tryCertificates(c *config.Config) (errs, warnings []string) {
 		}
 	}
 	return errs, warnings
+}
+
+// tryKeytabs reads the files of the listeners with Kerberos, as a start would.
+func tryKeytabs(c *config.Config) (errs, _ []string) {
+	if err := kerberos.Check(c); err != nil {
+		errs = strings.Split(err.Error(), "\n")
+	}
+	return errs, nil
 }
 
 // summary counts the verdicts, and says whether the node would start: "12 used, 1 unknown; ottla

@@ -123,16 +123,16 @@ func TestValuesTakeEffect(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for properties, want := range map[string]string{
-		"acks=1 request.required.acks=0":                   "acks and request.required.acks are the same setting",
-		"enable.idempotence=no":                            "choose true or false",
-		"linger.ms=-5":                                     "linger.ms=-5: write a time",
-		"security.protocl=SSL":                             "did you mean security.protocol?",
-		"security.protocol=SASL_SSL sasl.mechanism=GSSAPI": "sasl.mechanism=GSSAPI: ottla does not support this mechanism",
-		"security.protocol=SASL_SSL sasl.username=ada":     "sasl.mechanism is not set",
-		"security.protocol=SSL ssl.crl.location=crl.pem":   "cannot check revocation lists",
-		"sasl.password=${PASSWORD}":                        "sasl.password: ${PASSWORD}",
-		"sasl.password=${env:OTTLA_TEST_UNSET}":            "has no OTTLA_TEST_UNSET",
-		"ssl.key.password=${vault:a:b}":                    "no provider vault",
+		"acks=1 request.required.acks=0":                 "acks and request.required.acks are the same setting",
+		"enable.idempotence=no":                          "choose true or false",
+		"linger.ms=-5":                                   "linger.ms=-5: write a time",
+		"security.protocl=SSL":                           "did you mean security.protocol?",
+		"security.protocol=SASL_SSL sasl.mechanism=NTLM": "sasl.mechanism=NTLM: ottla does not support this mechanism",
+		"security.protocol=SASL_SSL sasl.username=ada":   "sasl.mechanism is not set",
+		"security.protocol=SSL ssl.crl.location=crl.pem": "cannot check revocation lists",
+		"sasl.password=${PASSWORD}":                      "sasl.password: ${PASSWORD}",
+		"sasl.password=${env:OTTLA_TEST_UNSET}":          "has no OTTLA_TEST_UNSET",
+		"ssl.key.password=${vault:a:b}":                  "no provider vault",
 	} {
 		c, err := Load(Sources{Properties: strings.Fields(properties)})
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/config"
 	"ottla/internal/protocol/handshake"
 )
 
@@ -71,6 +72,12 @@ func (c *Config) checkSelfContained() error {
 		if why := whyNotPortable(name, options[name]); why != "" {
 			return fmt.Errorf("option %s of the login module %s", name, why)
 		}
+	}
+	// Without these, Kerberos would use the broker's own keytab, ticket cache or krb5.conf.
+	inline := options[config.InlineKeytabOption] != "" && options[config.InlineKrb5ConfOption] != "" && options["principal"] != ""
+	if strings.HasPrefix(strings.ToUpper(c.values["security.protocol"]), "SASL_") && c.usesKerberos(options) && !inline {
+		return fmt.Errorf("a broker reads no file for a client, so GSSAPI needs the options principal, %s and %s in the login module; `ottla mirror create` sets them",
+			config.InlineKeytabOption, config.InlineKrb5ConfOption)
 	}
 	return nil
 }

@@ -15,11 +15,12 @@ import (
 var producerKeys = strings.Fields(`acks enable.idempotence max.in.flight.requests.per.connection
 	batch.size delivery.timeout.ms partitioner partitioner.class partitioner.ignore.keys`)
 
-// connectionKeys are read by address.go, tls.go and sasl.go.
+// connectionKeys are read by address.go, tls.go, sasl.go and kerberos.go.
 var connectionKeys = strings.Fields(`bootstrap.servers bootstrap.controllers security.protocol
 	sasl.mechanism sasl.jaas.config sasl.username sasl.password sasl.oauthbearer.extensions
 	sasl.oauthbearer.config sasl.oauthbearer.grant.type https.ca.location https.ca.pem
 	sasl.oauthbearer.assertion.private.key.pem
+	sasl.kerberos.service.name sasl.kerberos.keytab sasl.kerberos.principal
 	ssl.truststore.location ssl.truststore.certificates ssl.truststore.type ssl.truststore.password
 	ssl.keystore.location ssl.keystore.certificate.chain ssl.keystore.key ssl.keystore.type
 	ssl.keystore.password ssl.key.password ssl.endpoint.identification.algorithm
@@ -67,7 +68,8 @@ var unusedKeys = slices.Concat(
 		value.serializer. value.deserializer value.deserializer. serializer.encoding
 		deserializer.encoding interceptor.classes metric.reporters metrics. enable.metrics.push
 		auto.include.jmx.reporter security.providers
-		sasl.client.callback.handler.class sasl.kerberos. ssl.engine. ssl.provider
+		sasl.client.callback.handler.class sasl.kerberos.kinit.cmd
+		sasl.kerberos.min.time.before.relogin sasl.kerberos.ticket. ssl.engine. ssl.provider
 		ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.secure.random.implementation
 		buffer.memory.allocation.strategy check.crcs client.dns.lookup compression.gzip.level
 		compression.lz4.level compression.zstd.level internal. metadata.cluster.check.enable

@@ -14,7 +14,8 @@ import (
 
 // Portable returns the properties with which a broker connects to c's cluster by [Connect]: those
 // that the security protocol uses, and client.id. References are resolved, the JAAS file is merged
-// in, and key and trust stores are PEM text. The result has secrets, and the caller owns it.
+// in, key and trust stores are PEM text, and a keytab is base64. The result has secrets, and the
+// caller owns it.
 //
 // An error names a property that is wrong or that only works on this machine, and has no secret.
 func (c *Config) Portable() (map[string]string, error) {
@@ -69,12 +70,17 @@ func (c *Config) addPortableSASL(to map[string]string) error {
 	}
 	c.copyTo(to, "sasl.mechanism")
 	mechanism := strings.ToUpper(c.values["sasl.mechanism"])
-	if mechanism == sasl.OAUTHBEARER {
-		if err := c.addPortableOAuth(to, options); err != nil {
-			return err
-		}
-	} else { // only the call to a token endpoint uses these
+	switch {
+	case mechanism == sasl.OAUTHBEARER:
+		err = c.addPortableOAuth(to, options)
+	case c.usesKerberos(options):
+		mechanism, to["sasl.mechanism"] = sasl.GSSAPI, sasl.GSSAPI
+		options, err = c.portableKerberos(options)
+	default: // only the call to a token endpoint uses these
 		maps.DeleteFunc(options, func(name, _ string) bool { return isTLSKey(name) || name == oidc.KeyOption })
+	}
+	if err != nil {
+		return err
 	}
 	to["sasl.jaas.config"] = loginModule(mechanism, options)
 	return nil
@@ -132,6 +138,8 @@ func loginModule(mechanism string, options map[string]string) string {
 		class = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	case sasl.OAUTHBEARER:
 		class = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+	case sasl.GSSAPI:
+		class = "com.sun.security.auth.module.Krb5LoginModule"
 	case mskMechanism:
 		class = "software.amazon.msk.auth.iam.IAMLoginModule"
 	}

@@ -166,9 +166,9 @@ func TestPortableRefusals(t *testing.T) {
 		oauth + "https://issuer.invalid sasl.oauthbearer.assertion.template.file=/t": "assertion.claim.iss",
 		oauth + "https://issuer.invalid":                                             "needs client credentials",
 		"security.protocol=SSL ssl.truststore.location=/missing":                     "ssl.truststore.location",
-		"security.protocl=SSL":                             "did you mean security.protocol?",
-		"security.protocol=TLS":                            "choose PLAINTEXT, SSL",
-		"security.protocol=SASL_SSL sasl.mechanism=GSSAPI": "does not support this mechanism",
+		"security.protocl=SSL":                           "did you mean security.protocol?",
+		"security.protocol=TLS":                          "choose PLAINTEXT, SSL",
+		"security.protocol=SASL_SSL sasl.mechanism=NTLM": "does not support this mechanism",
 	} {
 		_, err := load(t, Sources{Properties: strings.Fields(properties)}).Portable()
 		wantError(t, err, want)

@@ -73,7 +73,9 @@ func (c *Config) moduleOfLoginFile() (config.LoginModule, error) {
 	}
 	// An entry may have a module for each mechanism, such as ScramLoginModule for SCRAM-SHA-256.
 	family, _, _ := strings.Cut(strings.ToUpper(c.values["sasl.mechanism"]), "-")
-	family = strings.TrimPrefix(family, "AWS_MSK_")
+	if family = strings.TrimPrefix(family, "AWS_MSK_"); family == "" || family == sasl.GSSAPI {
+		family = "KRB5"
+	}
 	own := slices.IndexFunc(modules, func(m config.LoginModule) bool {
 		return strings.HasSuffix(strings.ToUpper(m.Class), family+"LOGINMODULE")
 	})
@@ -83,7 +85,7 @@ func (c *Config) moduleOfLoginFile() (config.LoginModule, error) {
 // mechanism returns how to authenticate.
 func (c *Config) mechanism() (kafka.Mechanism, error) {
 	name := strings.ToUpper(c.values["sasl.mechanism"])
-	if name != "" && !slices.Contains([]string{sasl.PLAIN, sasl.SCRAMSHA256, sasl.SCRAMSHA512, sasl.OAUTHBEARER, mskMechanism}, name) {
+	if name != "" && !slices.Contains([]string{sasl.PLAIN, sasl.SCRAMSHA256, sasl.SCRAMSHA512, sasl.OAUTHBEARER, sasl.GSSAPI, mskMechanism}, name) {
 		return nil, c.invalid("sasl.mechanism", errors.New("ottla does not support this mechanism; "+chooseMechanism))
 	}
 	options, err := c.loginOptions()
@@ -100,10 +102,12 @@ func (c *Config) mechanism() (kafka.Mechanism, error) {
 		return mskMechanismFor(name, options)
 	case name == sasl.OAUTHBEARER:
 		return c.oauthMechanism(options)
+	case c.usesKerberos(options):
+		return c.kerberosMechanism(options)
 	case user == "":
 		return nil, errors.New(`client property sasl.jaas.config has no username="…", and sasl.username is not set`)
 	case name == "":
-		return nil, errors.New("client property sasl.mechanism is not set, and ottla does not support the default, GSSAPI; " + chooseMechanism)
+		return nil, errors.New("client property sasl.mechanism is not set, and its default, GSSAPI, takes no password; " + chooseMechanism)
 	case token.IsToken && name == sasl.SCRAMSHA256:
 		return token.AsSha256Mechanism(), nil
 	case token.IsToken && name == sasl.SCRAMSHA512:
@@ -112,7 +116,7 @@ func (c *Config) mechanism() (kafka.Mechanism, error) {
 	return sasl.LogInAs(user, password, name)
 }
 
-const chooseMechanism = "choose PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM"
+const chooseMechanism = "choose PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
 
 // oauthMechanism returns the mechanism that gets its token as a broker's client side does.
 func (c *Config) oauthMechanism(options map[string]string) (kafka.Mechanism, error) {

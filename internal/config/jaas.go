@@ -36,6 +36,9 @@ func ParseLoginFile(text string) (map[string][]LoginModule, error) {
 		if name == "" {
 			return all, nil
 		}
+		if name[0] == '#' {
+			return nil, fmt.Errorf("line %d: JAAS has no comments with #; write //", r.line())
+		}
 		if open := r.next(); open != "{" {
 			return nil, fmt.Errorf("line %d: { is missing after the name of an entry", r.line())
 		}

@@ -11,6 +11,7 @@ import (
 // the mechanisms that ottla has.
 var loginClasses = map[string]string{
 	"PLAIN": "PlainLoginModule", "SCRAM-SHA-256": "ScramLoginModule", "SCRAM-SHA-512": "ScramLoginModule", "OAUTHBEARER": "OAuthBearerLoginModule",
+	"GSSAPI": "Krb5LoginModule",
 }
 
 // UsesSASL reports whether clients of the listener log in.
@@ -76,15 +77,16 @@ func (c *Config) checkLogins(need demand) {
 	}
 }
 
-const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+const (
+	otherMechanisms     = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+	supportedMechanisms = "GSSAPI, " + otherMechanisms
+)
 
 // checkMechanism returns an error that names a SASL mechanism, unless ottla supports it.
 func checkMechanism(name string) error {
 	switch {
 	case loginClasses[name] != "":
 		return nil
-	case name == "GSSAPI":
-		return errors.New("the SASL mechanism GSSAPI, Kafka's default, is not supported: ottla has no Kerberos")
 	case loginClasses[strings.ToUpper(name)] != "":
 		return fmt.Errorf("there is no SASL mechanism %s: its name is %s", name, strings.ToUpper(name))
 	}
@@ -123,6 +125,10 @@ func (c *Config) CheckLogin(listener, mechanism string) (err error) {
 
 // checkLogin checks how the clients of a listener log in by a mechanism.
 func (c *Config) checkLogin(need demand, listener, mechanism string) {
+	if mechanism == "GSSAPI" {
+		c.checkKerberos(need, listener, "sasl.enabled.mechanisms")
+		return
+	}
 	const key = "sasl.jaas.config"
 	own := "listener.name." + strings.ToLower(listener) + "." + strings.ToLower(mechanism) + "." + key
 	module, err := c.Login(listener, mechanism)
@@ -150,6 +156,12 @@ func (c *Config) checkNodeLogin(need demand, listener, key string) {
 	mechanism := c.String(key)
 	if err := checkMechanism(mechanism); err != nil {
 		need(false, key, err.Error(), "nodes authenticate to each other with "+supportedMechanisms)
+		return
+	}
+	if mechanism == "GSSAPI" {
+		if !c.AcceptsKerberos(listener) { // else checkLogin has checked the same
+			c.checkKerberos(need, listener, key)
+		}
 		return
 	}
 	if mechanism == "OAUTHBEARER" {

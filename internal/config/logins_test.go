@@ -14,15 +14,21 @@ func TestLogins(t *testing.T) {
 		t.Fatal(err)
 	}
 	const plain = `listener.name.sasl_plaintext.plain.sasl.jaas.config=a.PlainLoginModule required username="n" password="geheim" user_n="geheim";`
+	const kerberos = `listener.name.sasl_plaintext.gssapi.sasl.jaas.config=a.Krb5LoginModule required useKeyTab=true principal="kafka/h" serviceName=kafka;`
 	for _, test := range []struct {
 		says string // empty: it starts
 		env  string
 		sets []string
 	}{
-		{"ottla has no Kerberos", "", nil},
+		{"GSSAPI (Kerberos), which is the default, needs a Krb5LoginModule", "", nil},
+		{"", "", []string{kerberos}},
+		{"a node needs a keytab", "", []string{strings.Replace(kerberos, "useKeyTab", "useTicketCache", 1)}},
+		{"no principal", "", []string{strings.Replace(kerberos, "principal", "name", 1)}},
+		{"remove one", "", []string{kerberos, "sasl.kerberos.service.name=other"}},
+		{"$2 is neither", "", []string{kerberos, "sasl.kerberos.principal.to.local.rules=RULE:[1:$2]"}},
 		{"there is no SASL mechanism DIGEST", "", []string{"sasl.enabled.mechanisms=DIGEST"}},
 		{"Could not find a 'KafkaServer'", "", []string{"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN"}},
-		{"nodes authenticate to each other with PLAIN", "", []string{"sasl.enabled.mechanisms=PLAIN", plain}},
+		{"or set sasl.mechanism.inter.broker.protocol to PLAIN", "", []string{"sasl.enabled.mechanisms=PLAIN", plain}},
 		{"", "", []string{"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", plain}},
 		{"; after the last", "", []string{"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", strings.TrimSuffix(plain, ";")}},
 		{"is not for SCRAM-SHA-256", "", []string{"sasl.enabled.mechanisms=SCRAM-SHA-256", strings.Replace(plain, ".plain.", ".scram-sha-256.", 1)}},

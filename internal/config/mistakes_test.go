@@ -70,7 +70,7 @@ func TestZooKeeperEnvironment(t *testing.T) {
 }
 
 func TestUnsupportedMechanismIsNamed(t *testing.T) {
-	for mechanism, want := range map[string]string{"GSSAPI": "no Kerberos", "AWS_MSK_IAM": "no SASL mechanism AWS_MSK_IAM", "plain": "its name is PLAIN"} {
+	for mechanism, want := range map[string]string{"GSSAPI": "needs a Krb5LoginModule", "AWS_MSK_IAM": "no SASL mechanism AWS_MSK_IAM", "plain": "its name is PLAIN"} {
 		_, err := Parse(Sources{Set: []string{"listeners=A://:1,CONTROLLER://:2", "listener.security.protocol.map=A:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 			"inter.broker.listener.name=A", "sasl.enabled.mechanisms=" + mechanism, "sasl.mechanism.inter.broker.protocol=" + mechanism}})
 		for line := range strings.Lines(fmt.Sprint(err)) {

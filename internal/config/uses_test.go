@@ -56,7 +56,7 @@ var readHere = []string{
 	"inter.broker.listener.name", "internal.segment.bytes", "listener.security.protocol.map", "listeners", "log.dir", "log.dirs",
 	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, "process.roles",
 	"remote.log.delete.on.disable", "remote.log.storage.manager.impl.prefix",
-	"sasl.jaas.config", "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
+	"sasl.jaas.config", "sasl.kerberos.service.name", kerberosRulesKey, "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
 	"ottla.console.trusted.proxies", acceptedRisks,
 	"security.inter.broker.protocol", "share.auto.offset.reset",
 	"interval.ms", "match", "metrics", // of a subscription to client metrics

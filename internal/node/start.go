@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/auth/kerberos"
 	"ottla/internal/controller/client"
 	"ottla/internal/host/logdirs"
 	"ottla/internal/metadata/initialusers"
@@ -19,6 +20,7 @@ import (
 func (n *Node) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		n.loadCertificates,
+		func(context.Context) error { return kerberos.Check(n.view.Static) },
 		n.checkControllerReleases,
 		n.bindListeners,
 		n.openDirs,

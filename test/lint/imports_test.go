@@ -13,26 +13,28 @@ const module = "ottla"
 // out internal/. Every package may import those of base, and one without a row nothing else. Test
 // files may import more.
 var mayImport = map[string]string{
-	"admin":             "observe/history observe/grouplag observe/rebalance audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
-	"admin/backup":      "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
-	"admin/deadletters": "admin admin/rawlog protocol protocol/records record",
-	"admin/debugbundle": "audit/timeline admin admin/mirrors config",
-	"admin/declare":     "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign metadata policy protocol protocol/records schema schema/registry/state admin/tables",
-	"admin/loadtest":    "admin protocol/records",
-	"admin/mirrors":     "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
-	"admin/query":       "admin admin/rawlog record schema schema/serde",
-	"admin/rawlog":      "admin record",
-	"admin/restore":     "admin admin/backup admin/schemas auth/sasl config metadata objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
-	"admin/schemas":     "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
-	"admin/tables":      "admin protocol",
-	"admin/topiccopy":   "admin admin/rawlog admin/schemas config config/foreign protocol schema",
-	"audit":             "auth",
-	"audit/timeline":    "audit auth",
-	"audit/trail":       "audit audit/timeline auth",
-	"auth/acl":          "auth",
-	"auth/sasl":         "auth",
-	"auth/mskiam":       "auth/awsconfig",
-	"auth/oidc":         "auth/certs auth/sasl config",
+	"admin":                "observe/history observe/grouplag observe/rebalance audit/timeline audit auth auth/acl auth/sasl config metadata observe/health observe/checklist observe/usage policy protocol protocol/coordinators protocol/idletxns protocol/mirroredacl protocol/records schema/serde protocol/handshake",
+	"admin/backup":         "admin admin/mirrors admin/rawlog admin/schemas config/foreign protocol/coordinators protocol/records protocol/scramkeys schema/registry/state",
+	"admin/deadletters":    "admin admin/rawlog protocol protocol/records record",
+	"admin/debugbundle":    "audit/timeline admin admin/mirrors config",
+	"admin/declare":        "admin admin/mirrors admin/schemas auth auth/acl clientconfig config config/foreign metadata policy protocol protocol/records schema schema/registry/state admin/tables",
+	"admin/loadtest":       "admin protocol/records",
+	"admin/mirrors":        "admin admin/rawlog protocol protocol/coordinators record protocol/mirrorscope",
+	"admin/query":          "admin admin/rawlog record schema schema/serde",
+	"admin/rawlog":         "admin record",
+	"admin/restore":        "admin admin/backup admin/schemas auth/sasl config metadata objstore policy protocol protocol/records protocol/scramkeys schema/registry/state tiered",
+	"admin/schemas":        "admin protocol schema schema/typed schema/formats schema/registry/state schema/serde",
+	"admin/tables":         "admin protocol",
+	"admin/topiccopy":      "admin admin/rawlog admin/schemas config config/foreign protocol schema",
+	"audit":                "auth",
+	"audit/timeline":       "audit auth",
+	"audit/trail":          "audit audit/timeline auth",
+	"auth/acl":             "auth",
+	"auth/kerberos":        "auth/sasl config",
+	"auth/kerberos/gssapi": "auth/kerberos auth/sasl config",
+	"auth/sasl":            "auth",
+	"auth/mskiam":          "auth/awsconfig",
+	"auth/oidc":            "auth/certs auth/sasl config",
 	"broker": "broker/charts observe/history observe/rebalance audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
@@ -55,11 +57,11 @@ var mayImport = map[string]string{
 	"broker/tablehost":   "auth errcode broker/hosting capacity config controller/client metadata host/view objstore protocol record replica schema schema/budget schema/registry schema/registry/state storage table",
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
-	"cli": "observe/history observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs clientconfig protocol/handshake " +
+	"cli": "observe/history observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs auth/kerberos clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables",
-	"clientconfig":        "auth/certs auth/oidc auth/sasl config protocol/handshake",
+	"clientconfig":        "auth/certs auth/kerberos auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables policy protocol protocol/handshake table",
 	"cli/localcluster":    "config",
@@ -86,7 +88,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "replica/outlier broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "replica/outlier broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth auth/kerberos broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
@@ -98,7 +100,7 @@ var mayImport = map[string]string{
 		"transport",
 	"host/logdirs": "capacity config host/view storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",
-	"host/security": "auth auth/acl auth/certs auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
+	"host/security": "auth auth/acl auth/certs auth/kerberos auth/oidc auth/sasl config metadata metadata/initialusers host/view " +
 		"observe/health protocol protocol/records transport",
 	"node/status": "audit broker/charts observe/history observe/grouplag audit/timeline audit/trail auth broker broker/holds broker/hosting broker/lag broker/lifecycle capacity config controller/client controller/server coordinator " +
 		"coordinator/share metadata host/logdirs host/security host/view observe/health observe/checklist observe/usage policy protocol protocol/records queue queue/state quorum " +
@@ -113,7 +115,7 @@ var mayImport = map[string]string{
 	"observe/grouplag":      "protocol",
 	"observe/health":        "observe/grouplag observe/rebalance protocol protocol/records",
 	"observe/rebalance":     "audit/timeline",
-	"ottla":                 "auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
+	"ottla":                 "auth/kerberos auth/kerberos/gssapi auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
 	"policy":                "config metadata protocol/records",
 	"protocol/coordinators": "protocol/records",
 	"protocol/handshake":    "protocol",

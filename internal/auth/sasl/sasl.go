@@ -21,6 +21,7 @@ const (
 	SCRAMSHA256 = "SCRAM-SHA-256"
 	SCRAMSHA512 = "SCRAM-SHA-512"
 	OAUTHBEARER = "OAUTHBEARER"
+	GSSAPI      = "GSSAPI" // see package kerberos
 )
 
 // A Mechanism begins the login of one client.

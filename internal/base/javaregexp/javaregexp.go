@@ -68,7 +68,8 @@ func parseReplacement(text string, groups int) (out []piece, err error) {
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// Replace returns text with the first n matches replaced, or all if n is negative.
+// Replace returns text with the first n matches replaced, or all if n is negative. Unlike Java,
+// it takes no empty match that directly follows another match.
 func (r *Replacer) Replace(text string, n int) string {
 	var out strings.Builder
 	end := 0

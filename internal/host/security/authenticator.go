@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/auth/kerberos"
 	"ottla/internal/auth/oidc"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
@@ -23,6 +24,9 @@ type Authenticator struct {
 	early  earlyUsers // stand in for the users of an image that is not there yet
 	// verdicts has the last scramVerdict on this node's own password, by listener.
 	verdicts sync.Map
+	replays  kerberos.Replays
+	// initiators has a kerberosLogin by listener.
+	initiators sync.Map
 }
 
 // NewAuthenticator returns the authenticator of a node.
@@ -105,6 +109,8 @@ func (a *Authenticator) mechanism(c *config.Config, listener, name string, modul
 		}, nil
 	case sasl.OAUTHBEARER:
 		return a.oauthBearer(c.Listener(listener).Mechanism(name), module)
+	case sasl.GSSAPI:
+		return kerberos.Acceptor(c, listener, &a.replays)
 	}
 	return nil, fmt.Errorf("there is no SASL mechanism %s", name)
 }

@@ -22,6 +22,9 @@ func (a *Authenticator) LoginAt(listener, key string) func() (kafka.Mechanism, e
 	var last atomic.Pointer[tokenLogin]
 	return func() (kafka.Mechanism, error) {
 		c := a.view.Config()
+		if mechanism == sasl.GSSAPI {
+			return a.initiator(c, listener)
+		}
 		module, err := c.Login(listener, mechanism)
 		if err != nil {
 			return nil, err

@@ -68,6 +68,8 @@ func (a *Authenticator) saslLogin(c *config.Config, listener, mechanism string) 
 	case err != nil:
 	case listens && !slices.Contains(c.Listener(listener).List("sasl.enabled.mechanisms"), mechanism):
 		l.Failure = errNotEnabled
+	case mechanism == sasl.GSSAPI:
+		l.User, l.Failure = a.kerberosUser(c, listener)
 	case mechanism == sasl.OAUTHBEARER:
 		l.User = "" // the identity provider decides
 	case mechanism == sasl.PLAIN:
@@ -108,7 +110,7 @@ func (a *Authenticator) checkScram(l health.Login, password string) error {
 // then start, so no command can repair it.
 func (a *Authenticator) warnOfLockout() {
 	c := a.view.Static
-	if c.LoneVoter() || a.LoginAt(c.ControllerListener(), controllerMechanism) == nil {
+	if c.LoneVoter() || a.LoginAt(c.ControllerListener(), controllerMechanism) == nil || c.String(controllerMechanism) == sasl.GSSAPI {
 		return
 	}
 	if l := a.saslLogin(c, c.ControllerListener(), c.String(controllerMechanism)); l.Failure != nil {
