@@ -3,12 +3,10 @@ package recordfile
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
+
+	"ottla/internal/base/jsonfield"
 )
 
 // A jsonValue is valid JSON without white space around it, or nil for a missing field. Unlike
@@ -69,33 +67,7 @@ type unknownFieldError struct{ name string }
 
 func (e *unknownFieldError) Error() string { return fmt.Sprintf("the field %.40q is unknown", e.name) }
 
-// bytes returns nil for null, the text of a string, and the compact JSON of any other value.
-func (v jsonValue) bytes() ([]byte, error) {
-	switch {
-	case v.isNull():
-		return nil, nil
-	case v[0] != '"':
-		var compact bytes.Buffer
-		err := json.Compact(&compact, v)
-		return compact.Bytes(), err
-	case bytes.IndexByte(v, '\\') < 0:
-		return v[1 : len(v)-1], nil
-	}
-	var text string
-	err := json.Unmarshal(v, &text)
-	if strings.Contains(text, "\ufffd") && v.hasLoneSurrogate() {
-		return nil, errors.New(`a \u escape is half of a surrogate pair, which is not text`)
-	}
-	return []byte(text), err
-}
-
-// stringEscape matches an escape of a JSON string. Its group is half of a surrogate pair, alone.
-var stringEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]|(\\ud[89a-f])|\\.`)
-
-// hasLoneSurrogate reports whether json.Unmarshal replaces an escape of a string by U+FFFD.
-func (v jsonValue) hasLoneSurrogate() bool {
-	return slices.ContainsFunc(stringEscape.FindAllSubmatch(v, -1), func(match [][]byte) bool { return match[1] != nil })
-}
+func (v jsonValue) bytes() ([]byte, error) { return jsonfield.Text(v) }
 
 // textOrBase64 returns the bytes of the field name, or of the field name_base64.
 func textOrBase64(fields map[string]jsonValue, name string) ([]byte, error) {
