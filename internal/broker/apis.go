@@ -116,6 +116,10 @@ func (b *Broker) Handle(ctx context.Context, r *transport.Request) (transport.Re
 	if key := r.Header.Key; b.Symptoms.IsIsolated() && key != int16(kmsg.ApiVersions) && key != protocol.DescribeHealthKey {
 		return transport.Close("the broker is demoted, and cannot write its metadata log; ottla cluster health names the disk, and the client continues at other brokers"), nil
 	}
+	ctx, refusal := b.relayed(ctx, r)
+	if refusal != nil {
+		return refusal, nil
+	}
 	b.countRequest(ctx, r)
 	if b.quotas.Rules() != nil {
 		defer b.chargeTime(ctx, r, time.Now())
