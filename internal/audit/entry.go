@@ -76,6 +76,7 @@ const (
 	Policy        Type = "policy"
 	Quota         Type = "quota"
 	Registry      Type = "registry"
+	HTTPProduce   Type = "http-produce"
 	Subject       Type = "subject"
 	Table         Type = "table"
 	Token         Type = "token"
@@ -85,7 +86,7 @@ const (
 )
 
 // Types are all types of resources.
-var Types = []Type{ACL, Bench, Broker, ClientMetrics, Console, Controller, Feature, Group, Mirror, Policy, Quota, Registry, Subject, Table, Token, Topic, Transaction, User}
+var Types = []Type{ACL, Bench, Broker, ClientMetrics, Console, Controller, Feature, Group, HTTPProduce, Mirror, Policy, Quota, Registry, Subject, Table, Token, Topic, Transaction, User}
 
 // The actions that most types have. Others are named after their command, such as "trim".
 const (

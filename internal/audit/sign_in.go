@@ -28,7 +28,8 @@ func SignIn(user, address, method string) Entry {
 // SignOut returns the entry of a user who has signed out of the console.
 func SignOut(user, address string) Entry { return signInEntry(SignedOut, Console, user, address) }
 
-// SignInRefused returns the entry of a sign-in that the [Console] or the [Registry] has refused.
+// SignInRefused returns the entry of a sign-in that the [Console], the [Registry] or
+// [HTTPProduce] has refused.
 // user is empty if it is not known. reason must not have a credential.
 func SignInRefused(at Type, user, address, method, reason string) Entry {
 	e := signInEntry(Refused, at, user, address)
