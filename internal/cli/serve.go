@@ -31,6 +31,7 @@ type Greeting struct {
 	Listeners      []string `json:"listeners" doc:"of clients, as advertised: NAME://host:port"`
 	Console        string   `json:"console" doc:"address of the console, metrics and health; empty if off"`
 	SchemaRegistry string   `json:"schema_registry,omitempty" doc:"address of the schema registry; missing if off"`
+	HTTPProduce    string   `json:"http_produce,omitempty" doc:"address that takes records by HTTP; missing if off"`
 	LogDirs        []string `json:"log_dirs"`
 	Partitions     int      `json:"partitions" doc:"replicas that this node keeps"`
 	Bytes          int64    `json:"bytes" doc:"that they hold"`
@@ -150,7 +151,7 @@ func greeting(b *ottla.Broker) Greeting {
 	info := b.Info()
 	g := Greeting{Version: ottla.Version, Kafka: kafkaVersion, Metadata: info.MetadataVersion.String(), ClusterID: info.ClusterID, NewCluster: info.Founded,
 		NodeID: info.NodeID, Roles: []string{}, Listeners: []string{}, Console: b.ConsoleURL(), SchemaRegistry: b.SchemaRegistryURL(), LogDirs: info.LogDirs,
-		Partitions: info.Partitions, Bytes: info.Bytes, Millis: info.Took.Milliseconds()}
+		HTTPProduce: b.HTTPProduceURL(), Partitions: info.Partitions, Bytes: info.Bytes, Millis: info.Took.Milliseconds()}
 	if info.Broker {
 		g.Roles = append(g.Roles, "broker")
 	}
@@ -207,6 +208,9 @@ func (g Greeting) rows() [][]string {
 	}
 	if g.SchemaRegistry != "" {
 		rows = append(rows, []string{"", "schemas", g.SchemaRegistry, "schema.registry.url for serializers"})
+	}
+	if g.HTTPProduce != "" {
+		rows = append(rows, []string{"", "records", g.HTTPProduce, "POST /topics/NAME"})
 	}
 	state := "cluster " + g.ClusterID
 	if g.NewCluster {

@@ -103,6 +103,9 @@ var ottlaKeys = []Key{
 	{Name: "ottla.follower.eviction.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
 		Doc: "Whether a leader takes one follower out of its ISRs before replica.lag.time.max.ms, if only that one is late or slow, or has a full " +
 			"disk. Two replicas and min.insync.replicas always remain."},
+	{Name: "ottla.http.produce.listener", Type: String, Default: to(""), Rule: hostPort{}, State: Honoured,
+		Doc: "Address (host:port) that takes records by POST /topics/NAME, such as 0.0.0.0:8082; disabled when empty. It has the TLS and the " +
+			"authentication of the schema registry."},
 	{Name: "ottla.leader.demotion.enable", Type: Boolean, Default: to("true"), Mode: ClusterWide, State: Honoured,
 		Doc: "Whether the controller moves the leaderships of one broker that is silent or slow, or has a stalled or full disk. A false alarm can " +
 			"lose records of acks=1, and none of acks=all. If broker.session.timeout.ms is set, a silent broker gets that time."},

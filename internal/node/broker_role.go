@@ -31,6 +31,7 @@ type brokerRole struct {
 	holds     *holds.Keeper
 	// schemaRegistryURL is empty without a schema registry.
 	schemaRegistryURL string
+	ingestURL         string // empty unless the broker takes records by HTTP
 
 	started  []service // in the order of services
 	caughtUp bool      // the services follow the metadata; only the applier's goroutine uses it

@@ -70,6 +70,7 @@ var services = []func(*brokerRole, context.Context) (service, error){
 	(*brokerRole).startCharts,
 	(*brokerRole).startLagCharts,
 	(*brokerRole).startSchemaRegistry,
+	(*brokerRole).startIngest,
 	(*brokerRole).startMirrors,
 	(*brokerRole).startTables,
 	(*brokerRole).startHolds,

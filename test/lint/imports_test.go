@@ -38,7 +38,7 @@ var mayImport = map[string]string{
 	"broker": "broker/charts observe/history observe/rebalance audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
-		"protocol/records protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
+		"protocol/records protocol/relay protocol/scramkeys queue queue/state quorum quota record replica schema/registry " +
 		"schema schema/registry/rest schema/validate storage tiered transport broker/tablehost broker/holds",
 	"broker/autocreate": "auth config errcode metadata host/view protocol/records",
 	"errcode":           "protocol quorum record replica storage tiered tiered/state transport",
@@ -46,6 +46,7 @@ var mayImport = map[string]string{
 	"broker/holds":      "auth config controller/client coordinator coordinator/share metadata host/view protocol protocol/records storage",
 	"broker/hosting": "broker/autocreate config errcode coordinator/runner metadata host/network host/view protocol " +
 		"protocol/records queue queue/state record replica schema/registry storage",
+	"broker/ingest":    "auth host/view metadata protocol protocol/relay record transport",
 	"broker/lag":       "observe/grouplag coordinator host/network host/view protocol replica protocol/handshake",
 	"broker/lifecycle": "config controller/client metadata host/view protocol storage",
 	"broker/reach":     "metadata host/view protocol",
@@ -88,7 +89,7 @@ var mayImport = map[string]string{
 	"mirror":                    "auth/acl clientconfig config config/foreign coordinator errcode host/view metadata protocol protocol/coordinators protocol/handshake protocol/mirrorscope protocol/records record replica replica/fetcher storage/leaderepoch transport",
 	"metadata/initialusers":     "auth/sasl config metadata protocol/records",
 	"metadata/replay":           "config metadata quorum",
-	"node": "replica/outlier broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth auth/kerberos broker broker/autocreate broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
+	"node": "replica/outlier broker/charts observe/latency observe/rebalance audit/timeline audit audit/trail auth auth/kerberos broker broker/autocreate broker/hosting broker/ingest broker/lag broker/lifecycle broker/reach broker/remote broker/report broker/symptoms " +
 		"broker/topicconfig capacity config controller/client controller/server coordinator " +
 		"coordinator/runner metadata metadata/initialusers metadata/replay mirror node/bootstrap host/localapi host/logdirs host/logging " +
 		"host/network host/security node/status host/view objstore observe/clientmetrics observe/health observe/usage " +
@@ -121,6 +122,7 @@ var mayImport = map[string]string{
 	"protocol/handshake":    "protocol",
 	"protocol/mirrorscope":  "protocol protocol/records",
 	"protocol/mirroredacl":  "protocol protocol/records",
+	"protocol/relay":        "auth",
 	"protocol/scramkeys":    "auth/sasl protocol",
 	"queue":                 "auth config coordinator/share protocol protocol/records queue/state record storage",
 	"quorum":                "protocol/records record storage storage/iosched",
@@ -167,6 +169,7 @@ var mayImport = map[string]string{
 	"test/bench":         "test/bench/rig test/bench/report test/testenv tools/docgen",
 	"test/bench/mirror":  "test/bench/rig test/testenv",
 	"test/bench/legacy":  "protocol record transport test/bench/rig test/messageset",
+	"test/bench/http":    "record test/bench/rig test/testenv",
 	"test/bench/query":   "test/bench/rig test/testenv",
 	"test/bench/rig":     "test/testenv",
 	"test/bench/tables":  "test/bench/report test/bench/rig test/testenv",

@@ -14,7 +14,7 @@ import (
 const registryKey = "ottla.schema.registry.listener"
 
 // perNodeKeys cannot have one value on several nodes of a machine.
-var perNodeKeys = []string{"node.id", "broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "metadata.log.dir", "ottla.console.listener", registryKey}
+var perNodeKeys = []string{"node.id", "broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "metadata.log.dir", "ottla.console.listener", "ottla.http.produce.listener", registryKey}
 
 // ErrRunning reports that the settings of a node would change while it runs.
 var ErrRunning = errors.New("running nodes would not get the new settings")

@@ -13,17 +13,18 @@ import (
 	"ottla/internal/config"
 )
 
-// RegistryUsers applies a broker's TLS and authentication to the HTTP listener of its schema
-// registry. It is safe for concurrent use.
-type RegistryUsers struct {
+// HTTPUsers applies a broker's TLS and authentication to an HTTP listener for programs, such as
+// that of its schema registry. It is safe for concurrent use.
+type HTTPUsers struct {
+	listener  string
 	passwords *ConsoleUsers
 	keeper    *certs.Keeper // of the broker's first TLS listener; nil if it has none
 }
 
-// NewRegistryUsers returns what authenticates the registry's clients. The certificates must have
-// been loaded.
-func NewRegistryUsers(passwords *ConsoleUsers, certificates *Certificates) *RegistryUsers {
-	u := &RegistryUsers{passwords: passwords}
+// NewHTTPUsers returns what authenticates the clients of a listener, whose name their sessions
+// get. The certificates must have been loaded.
+func NewHTTPUsers(listener string, passwords *ConsoleUsers, certificates *Certificates) *HTTPUsers {
+	u := &HTTPUsers{listener: listener, passwords: passwords}
 	for _, l := range passwords.view.Static.BrokerListeners() {
 		if u.keeper == nil {
 			u.keeper = certificates.Keeper(l.Name)
@@ -33,7 +34,7 @@ func NewRegistryUsers(passwords *ConsoleUsers, certificates *Certificates) *Regi
 }
 
 // Secure returns l with TLS if the broker has a TLS listener, and the scheme of its URL.
-func (u *RegistryUsers) Secure(l net.Listener) (_ net.Listener, scheme string) {
+func (u *HTTPUsers) Secure(l net.Listener) (_ net.Listener, scheme string) {
 	if u.keeper == nil {
 		return l, "http"
 	}
@@ -41,7 +42,7 @@ func (u *RegistryUsers) Secure(l net.Listener) (_ net.Listener, scheme string) {
 }
 
 // required reports whether any listener of the broker authenticates its clients.
-func (u *RegistryUsers) required() bool {
+func (u *HTTPUsers) required() bool {
 	c := u.passwords.view.Config()
 	return slices.ContainsFunc(c.BrokerListeners(), func(l config.Endpoint) bool {
 		return l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required"
@@ -51,12 +52,12 @@ func (u *RegistryUsers) required() bool {
 // Authenticate returns the session of a request: by its password or bearer token, else by its
 // client certificate. If no listener of the broker authenticates, it ignores the first two, and a
 // client without a certificate is anonymous. The error is a sentence for the client.
-func (u *RegistryUsers) Authenticate(r *http.Request) (*auth.Session, error) {
+func (u *HTTPUsers) Authenticate(r *http.Request) (*auth.Session, error) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // a network in memory has other addresses
-	session := &auth.Session{Principal: auth.Anonymous, Host: from.Addr().Unmap().String(), Listener: "schema registry"}
+	session := &auth.Session{Principal: auth.Anonymous, Host: from.Addr().Unmap().String(), Listener: u.listener}
 	required := u.required()
 	if required && r.TLS == nil && !from.Addr().Unmap().IsLoopback() {
-		return nil, errors.New("this cluster requires authentication, and credentials would travel in clear text; give the broker a TLS listener, so that the registry serves HTTPS")
+		return nil, errors.New("this cluster requires authentication, and credentials would travel in clear text; give the broker a TLS listener, so that this one serves HTTPS")
 	}
 	var user string
 	var err error
