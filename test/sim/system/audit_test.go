@@ -223,7 +223,7 @@ func (c *client) auditSeek(p *partition, whole reading, s sighting) {
 	offset, err := c.listOffset(p, s.timestamp.UnixMilli())
 	mayBeGone := get(c.history, func() bool { return s.mayBeDeleted(time.Now()) || s.mayBeCompacted(time.Now()) })
 	earlier, ok := whole.at(offset)
-	if err == nil && !mayBeGone && (offset < whole.logStart || offset > s.at || ok && earlier.timestamp.UnixMilli() < s.timestamp.UnixMilli()) {
+	if err == nil && !mayBeGone && (offset < whole.logStart || offset > s.at || ok && !earlier.posted && earlier.timestamp.UnixMilli() < s.timestamp.UnixMilli()) {
 		c.fail("timestamp", "node %d finds offset %d for the timestamp of %v", whole.leader, offset, s.entry)
 	}
 }

@@ -99,6 +99,7 @@ type cluster struct {
 	logins   bool       // brokers authenticate to each other
 	members  bool       // brokers have a listener for the members of an identity provider's groups
 	registry bool       // brokers serve the schema registry
+	posts    bool       // brokers take records by HTTP
 	metrics  bool       // nodes register their metrics
 	machines []*machine // by id, from 1 on
 	observer
@@ -219,6 +220,9 @@ func (c *cluster) properties(m *machine) map[string]string {
 	}
 	if c.registry && m.isBroker() {
 		p["ottla.schema.registry.listener"] = m.host + registryPort
+	}
+	if c.posts && m.isBroker() {
+		p["ottla.http.produce.listener"] = m.host + postPort
 	}
 	p["node.id"], p["controller.quorum.voters"] = fmt.Sprint(m.id), strings.Join(voters, ",")
 	p["process.roles"], p["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")

@@ -116,7 +116,7 @@ func (c *client) identify(p *partition, rec record.Record) (*entry, error) {
 	if e != nil {
 		e = get(c.history, func() *entry { return cmp.Or(p.original, p).versionOf(e) })
 	}
-	if e == nil || e.key != string(rec.Key) || !bytes.Equal(e.record().Value, rec.Value) || e.timestamp.UnixMilli() != rec.Timestamp {
+	if e == nil || e.key != string(rec.Key) || !bytes.Equal(e.record().Value, rec.Value) || !e.mayHaveTimestamp(rec.Timestamp) {
 		return nil, fmt.Errorf("no producer sent the record at offset %d: key %q, value %q", rec.Offset, rec.Key, rec.Value)
 	}
 	return e, nil

@@ -112,6 +112,7 @@ type entry struct {
 	tombstone  bool
 	valueBytes int // 0 for the usual size
 	timestamp  time.Time
+	posted     bool      // by HTTP: a broker chooses its producer, and its timestamp from this one on
 	due        time.Time // before which no share group may get it; zero for at once
 	sent       time.Time
 	idempotent bool

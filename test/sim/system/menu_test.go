@@ -46,6 +46,7 @@ var menu = []operation{
 	{"write-legacy", clientOp, 1, "topic for every", drawWriteLegacy, writeLegacy},
 	{"overtake", clientOp, 2, "topic for every", drawOvertake, overtake},
 	{"keep-quiet", clientOp, 2, "topic for", drawConsume, keepQuiet},
+	{"post", clientOp, 1, "topic node for every", drawPost, post},
 	{"transact", clientOp, 2, "topic also for every open id old refresh offsets abandon force", drawTransact, transact},
 	{"consume", clientOp, 1, "topic for", drawConsume, consume},
 	{"process", clientOp, 2, "topic for", drawConsume, processRecords},

@@ -84,7 +84,7 @@ func (d *recoveredDisk) add(disk *vfs.Mem, l *storage.Log) {
 func (d recoveredDisk) has(e *entry) bool {
 	return slices.ContainsFunc(d.logs[e.partition.partitionID], func(l recoveredLog) bool {
 		return e.offset >= l.localStart && slices.ContainsFunc(l.batches, func(h record.Header) bool {
-			return h.BaseOffset <= e.offset && e.offset < h.NextOffset() && h.ProducerID == e.producer
+			return h.BaseOffset <= e.offset && e.offset < h.NextOffset() && (e.posted || h.ProducerID == e.producer)
 		})
 	})
 }

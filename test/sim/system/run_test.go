@@ -70,6 +70,7 @@ func execute(t *testing.T, p plan) {
 	for _, spec := range append([]args{p.cluster}, p.others...) {
 		r := &run{execution: x, history: newHistory(common), topics: map[string]*topic{}}
 		r.cluster = newCluster(spec, net, newSharedStore(), r)
+		r.posts = p.posts()
 		x.runs = append(x.runs, r)
 	}
 	for _, r := range x.runs {

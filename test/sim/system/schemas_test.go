@@ -3,13 +3,10 @@
 package system
 
 import (
-	"bufio"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -280,28 +277,10 @@ func (c *schemaClient) request(broker int32, method, uri, body string) (resp reg
 	return resp, err
 }
 
-// requestByHTTP uses no http.Client, whose goroutines could outlive the bubble.
 func (c *schemaClient) requestByHTTP(broker int32, method, uri, body string) (status int, text []byte, err error) {
-	address := c.machine(broker).host + registryPort
-	dialing, cancel := context.WithTimeout(c.ctx, time.Second)
-	defer cancel()
-	conn, err := c.net.dialer(clientHost)(dialing, "tcp", address)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer conn.Close()
-	req, err := http.NewRequestWithContext(c.ctx, method, "http://"+address+uri, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(c.ctx, method, "http://"+c.machine(broker).host+registryPort+uri, strings.NewReader(body))
 	must(err)
-	if err := errors.Join(conn.SetDeadline(time.Now().Add(registryTimeout)), req.Write(conn)); err != nil {
-		return 0, nil, err
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer resp.Body.Close()
-	text, err = io.ReadAll(resp.Body)
-	return resp.StatusCode, text, err
+	return c.roundTrip(req, registryTimeout)
 }
 
 func (c *schemaClient) newName() string {

@@ -143,7 +143,7 @@ func (r *run) identifyRow(t *protocol.Table, column func(name string) typed.Valu
 		return sighting{entry: e, at: -1}, nil
 	}
 	index, micros := column(rows.PartitionColumn).Int, column(rows.TimestampColumn).Int
-	if index != int64(e.partition.index) || micros != 1000*e.timestamp.UnixMilli() {
+	if index != int64(e.partition.index) || micros%1000 != 0 || !e.mayHaveTimestamp(micros/1000) {
 		return sighting{}, fmt.Errorf("the row of record %d has partition %d and timestamp %d", e.id, index, micros)
 	}
 	return sighting{entry: e, at: column(rows.OffsetColumn).Int}, nil
