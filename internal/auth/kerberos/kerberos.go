@@ -58,11 +58,24 @@ func Inline(l config.KerberosLogin) (map[string]string, error) {
 // Check reads the keytabs and the krb5.conf of a node, and returns why it cannot start, or nil.
 func Check(c *config.Config) (errs error) {
 	for _, listener := range c.KerberosListeners() {
-		if _, err := Acceptor(c, listener, nil); err != nil {
+		err := c.CheckLogin(listener, sasl.GSSAPI)
+		if err == nil {
+			_, err = Acceptor(c, listener, nil)
+		}
+		if err != nil {
 			errs = errors.Join(errs, fmt.Errorf("GSSAPI at listener %s: %w", listener, err))
 		}
 	}
 	return errs
+}
+
+// CheckChange returns why a node would lose GSSAPI with the next configuration, or nil. Nobody
+// might be able to authenticate and take such a change back.
+func CheckChange(now, next *config.Config) error {
+	if err := Check(next); err != nil && Check(now) == nil {
+		return err
+	}
+	return nil
 }
 
 // Acceptor returns how a node authenticates the clients of a listener.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
+	"ottla/internal/auth/kerberos"
 	"ottla/internal/errcode"
 	"ottla/internal/metadata"
 )
@@ -53,9 +54,10 @@ func (h *Handlers) isOwn(kind kmsg.ConfigResourceType, name string) bool {
 }
 
 // checkOwnSettings returns an error if own, all dynamic settings that this node would have, bring a
-// risk that is not accepted, or certificates that cannot be used. named are the keys of the
-// request. The controller can check neither, since it knows neither the node's file nor its stores.
-// Nothing is read for a client that may not change settings: the controller refuses that one.
+// risk that is not accepted, or certificates or a keytab that cannot be used. named are the keys of
+// the request. The controller can check neither, since it knows neither the node's file nor its
+// stores. Nothing is read for a client that may not change settings: the controller refuses that
+// one.
 func (h *Handlers) checkOwnSettings(ctx context.Context, own map[string]string, named []string) error {
 	if !h.authorizer.AllowsCluster(auth.Quietly(ctx), auth.AlterConfigs) {
 		return nil
@@ -64,6 +66,9 @@ func (h *Handlers) checkOwnSettings(ctx context.Context, own map[string]string, 
 	err := h.view.Config().CheckNewRisks(next)
 	if err == nil {
 		err = h.certs.CheckChange(next, named)
+	}
+	if err == nil {
+		err = kerberos.CheckChange(h.view.Config(), next)
 	}
 	if err != nil {
 		return errcode.New(kerr.InvalidRequest, "%s", err)

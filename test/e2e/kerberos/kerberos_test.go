@@ -99,21 +99,20 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
-// TestRenewal: three nodes keep authenticating to one another through expired tickets, a new key
-// and an outage of the KDC. Only the third restarts, so that the others need new connections.
+// TestRenewal: three nodes keep authenticating to one another through expired tickets and a new
+// key. Only the third restarts, so that the others need new connections. Accepting needs no KDC.
 func TestRenewal(t *testing.T) {
 	k := startKDC(t, aes256, 2)
 	k.admin(realm, "modprinc -maxlife 5s "+service)
 	c := startOttla(k, combined, combined, combined)
-	restart := func() {
+	restart := func(topic string) {
 		t.Helper()
 		c.brokers[2].stop(syscall.SIGTERM)
 		c.runOttla(c.brokers[2])
 		c.brokers[2].awaitLog("ready")
 		c.awaitInSync()
-		for _, n := range c.brokers { // a forwarded request of each needs its ticket for the controller
-			succeed(t, reading("x\n", c.as(alice, "produce", "t", "--partition", fmt.Sprint(n.port%3))))
-		}
+		succeed(t, c.as(alice, "topic", "create", topic, "--replica-assignment", "3:1:2", "-c", "min.insync.replicas=3"))
+		succeed(t, reading("the others fetch this\n", c.as(alice, "produce", topic)))
 	}
 	cache := c.kinit(alice, "-l", "8s")
 	eventually(t, func() error { // by then the nodes' tickets have expired too
@@ -121,12 +120,12 @@ func TestRenewal(t *testing.T) {
 		return contains(out, "the ticket cache has no valid ticket; run kinit")
 	})
 	k.admin(realm, "modprinc -maxlife 10h "+service)
-	restart()
+	restart("expired")
 
 	// The new keytab lacks the old key, for which the nodes have tickets of ten hours.
 	k.admin(realm, "ktadd -k "+k.path("new.keytab")+" "+service)
 	must(t, os.Rename(k.path("new.keytab"), k.keytab(service)))
-	restart()
+	restart("rotated")
 
 	cache = c.kinit(alice)
 	succeed(t, c.kcat(cache, "-L"))
