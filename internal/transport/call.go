@@ -19,18 +19,18 @@ import (
 // After an error, which is ctx's or says why a connection would have been closed, the request may
 // have taken effect.
 func (s *Server) Call(ctx context.Context, req kmsg.Request, read func(kmsg.Response)) error {
-	if !s.enter() {
+	c := s.takeCaller()
+	if c == nil {
 		return ErrClosed
 	}
-	defer s.wait.Done()
-	client, woken := auth.From(ctx), make(chan struct{}, 1)
-	c := &Conn{server: s, listener: &listener{Listener: Listener{Name: client.Listener, Kind: protocol.OnBroker}}, host: client.Host, ctx: ctx}
-	defer c.usage.Close()
+	defer s.putCaller(c)
+	client := auth.From(ctx)
+	c.ctx, c.host, c.listener.Name = ctx, client.Host, client.Listener
 
 	r := slots.Get().(*slot)
 	r.req = Request{
 		Header: protocol.RequestHeader{Key: req.Key(), Version: req.GetVersion(), ClientID: &client.ClientID},
-		Body:   req, Received: time.Now(), Conn: c, Wake: func() { sleep.Wake(woken) }, slot: r,
+		Body:   req, Received: time.Now(), Conn: &c.Conn, Wake: c.wake, slot: r,
 	}
 	r.req.API, _ = protocol.Lookup(req.Key())
 	r.handling = r.req.Received
@@ -38,7 +38,7 @@ func (s *Server) Call(ctx context.Context, req kmsg.Request, read func(kmsg.Resp
 	r.req.Body, r.handled = nil, time.Now() // the request stays the caller's
 	if r.pending == nil {
 		r.answered(r.response, r.handled)
-	} else if err := s.await(ctx, r, woken); err != nil {
+	} else if err := c.await(r); err != nil {
 		r.abandon()
 		return err
 	}
@@ -53,34 +53,69 @@ func (s *Server) Call(ctx context.Context, req kmsg.Request, read func(kmsg.Resp
 	return nil
 }
 
-// enter has Close wait for the caller, unless the server is closed already.
-func (s *Server) enter() bool {
+// A caller is a connection without a socket, for one [Server.Call] at a time. The server keeps the
+// idle ones: a new one costs more than a small Produce request does.
+type caller struct {
+	Conn
+	woken   chan struct{}
+	wake    func()
+	timer   *time.Timer
+	timerAt time.Time
+}
+
+// takeCaller has Close wait for putCaller. It returns nil if the server is closed already.
+func (s *Server) takeCaller() *caller {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	open := s.ctx.Err() == nil
-	if open {
-		s.wait.Add(1)
+	if s.ctx.Err() != nil {
+		return nil
 	}
-	return open
+	s.wait.Add(1)
+	if n := len(s.mu.callers); n > 0 {
+		c := s.mu.callers[n-1]
+		s.mu.callers = s.mu.callers[:n-1]
+		return c
+	}
+	c := &caller{Conn: Conn{server: s, listener: &listener{Listener: Listener{Kind: protocol.OnBroker}}}, woken: make(chan struct{}, 1)}
+	c.wake = func() { sleep.Wake(c.woken) }
+	return c
+}
+
+func (s *Server) putCaller(c *caller) {
+	c.ctx = nil
+	s.mu.Lock()
+	s.mu.callers = append(s.mu.callers, c)
+	s.mu.Unlock()
+	s.wait.Done()
 }
 
 // await polls a pending response until it is known.
-func (s *Server) await(ctx context.Context, r *slot, woken <-chan struct{}) error {
-	if deadline := r.pending.Deadline(); !deadline.IsZero() {
-		defer time.AfterFunc(max(time.Until(deadline), 1), r.req.Wake).Stop() // see wakeAtLocked
-	}
-	for r.pending != nil {
+func (c *caller) await(r *slot) error {
+	for now := r.handled; r.pending != nil; {
+		c.wakeAt(r.pending.Deadline(), now)
 		select {
-		case <-woken:
-			now := time.Now()
+		case <-c.woken:
+			now = time.Now()
 			r.poll(now, now)
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.ctx.Done():
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		case <-c.server.ctx.Done():
 			return ErrClosed
 		}
 	}
 	return nil
+}
+
+// wakeAt has await poll at t at the latest, unless t is zero. See [answers.wakeAtLocked].
+func (c *caller) wakeAt(t, now time.Time) {
+	if t.IsZero() || c.timerAt.After(now) && !c.timerAt.After(t) {
+		return
+	}
+	if c.timerAt = t; c.timer == nil {
+		c.timer = time.AfterFunc(max(t.Sub(now), 1), c.wake)
+	} else {
+		c.timer.Reset(max(t.Sub(now), 1))
+	}
 }
 
 // A Claim is what a request of another protocol holds of a [Budget]. The zero value holds nothing.

@@ -115,6 +115,7 @@ type Server struct {
 		sync.Mutex
 		listeners map[net.Listener]struct{}
 		conns     map[*Conn]struct{}
+		callers   []*caller // the idle ones
 	}
 }
 
