@@ -224,6 +224,10 @@ bench-tables: build ## Iceberg tables: CPU time beside Apache's Connect sink, me
 bench-query: build ## searches in 3 million records beside kcat with jq or grep, produce --key-field, and a producer's latency beside a search; some minutes. QUICK=1 only checks that it works
 	go run ./test/bench/query $(if $(QUICK),-quick)
 
+.PHONY: bench-http
+bench-http: build ## records by HTTP beside Kafka's protocol and ottla produce; some minutes. QUICK=1 only checks that it works
+	go run ./test/bench/http $(if $(QUICK),-quick)
+
 .PHONY: bench-zones
 bench-zones: build ## the bytes that cross zones for each byte written, with and without rack-aware clients and zstd; under a minute
 	go run ./test/bench/zones
