@@ -260,8 +260,9 @@ func (b *Broker) ConsoleURL() string {
 // free port.
 func (b *Broker) SchemaRegistryURL() string { return b.node.SchemaRegistryURL() }
 
-// HTTPProduceURL returns the URL below which POST /topics/NAME writes records; empty if that is off.
-// The property ottla.http.produce.listener switches it on, and "127.0.0.1:0" picks a free port.
+// HTTPProduceURL returns the URL below which POST /topics/NAME writes records; empty if that is
+// off. The property ottla.http.produce.listener switches it on, and "127.0.0.1:0" picks a free
+// port.
 func (b *Broker) HTTPProduceURL() string { return b.node.HTTPProduceURL() }
 
 // Info describes the node, for a greeting.

@@ -34,8 +34,8 @@ func (b *brokerRole) startIngest(ctx context.Context) (service, error) {
 		Memory: transport.NewBudget(capacity.Requests.Limit(c, n.view.MemoryLimit()) / 4),
 	})
 	server := newHTTPServer(handler, n.logger)
-	// A body has to arrive while the handler can still retry. Load balancers keep an idle connection
-	// for a minute, and fail a request if the server closes it first.
+	// A body has to arrive while the handler can still retry. Load balancers keep an idle
+	// connection for a minute, and fail a request if the server closes it first.
 	server.ReadTimeout, server.IdleTimeout = ingest.Timeout, 2*time.Minute
 	return service{
 		name: "take records by HTTP", serve: func(ctx context.Context) error { return serveHTTP(ctx, server, listener) },

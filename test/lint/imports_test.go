@@ -97,7 +97,7 @@ var mayImport = map[string]string{
 		"schema/registry/state schema/validate storage transport broker/tablehost table broker/holds coordinator/share protocol/handshake",
 	"node/bootstrap": "config controller controller/client metadata metadata/replay host/logdirs host/view protocol quorum protocol/handshake " +
 		"storage transport",
-	"host/localapi": "audit/timeline audit/trail audit auth auth/acl errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
+	"host/localapi": "audit/timeline audit/trail audit auth auth/acl auth/kerberos errcode capacity config metadata host/logging host/security host/view protocol protocol/mirroredacl quota " +
 		"transport",
 	"host/logdirs": "capacity config host/view storage storage/iosched storage/segment",
 	"host/network": "capacity config metadata host/logging host/security host/view protocol protocol/handshake quota transport",

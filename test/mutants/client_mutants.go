@@ -75,4 +75,22 @@ var clientMutants = []mutant{
 		new:    "len(p.ISR)",
 		script: "groups-start-without-controller.txt",
 	},
+	{
+		name: "by HTTP, a retry stores its records again", file: "internal/broker/ingest/send.go",
+		old:    "{Producer: &p.producer.ProducerState}",
+		new:    "{}",
+		script: "post-through-failovers.txt",
+	},
+	{
+		name: "by HTTP, a record passes for the retry of one that has timed out", file: "internal/broker/ingest/producers.go",
+		old:    "= p.Epoch+1, 0",
+		new:    "= p.Epoch, p.BaseSequence",
+		script: "post-through-failovers.txt",
+	},
+	{
+		name: "by HTTP, a record is acknowledged by its leader alone", file: "internal/broker/ingest/send.go",
+		old:    "Acks: -1,",
+		new:    "Acks: 1,",
+		script: "post-through-failovers.txt",
+	},
 }

@@ -89,7 +89,8 @@ func isText(quoted []byte, text string) bool {
 	return err == nil && string(decoded) == text
 }
 
-// Text takes valid JSON without white space around it. It returns nil for null, the text of a string, and the compact JSON of any other value.
+// Text takes valid JSON without white space around it. It returns nil for null, the text of a
+// string, and the compact JSON of any other value.
 func Text(v []byte) ([]byte, error) {
 	switch {
 	case len(v) == 0 || v[0] == 'n':

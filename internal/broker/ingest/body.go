@@ -51,7 +51,8 @@ type body struct {
 	decoded []byte // keys and values that are not in text as they are
 	decoder *jsontext.Decoder
 	entries []entry
-	// size bounds the bytes that the records take in batches, and headerSize those of one's headers.
+	// size bounds the bytes that the records take in batches, and headerSize those of one's
+	// headers.
 	size, headerSize int
 }
 

@@ -80,8 +80,11 @@ func (c *cluster) createTopic(name string, settings map[string]string) {
 	resp, err := req.RequestWith(c.t.Context(), c.client())
 	c.must(err)
 	c.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
-	time.Sleep(time.Second)
+	c.pass(time.Second)
 }
+
+// pass lets time pass in the bubble.
+func (c *cluster) pass(d time.Duration) { time.Sleep(d) }
 
 func (c *cluster) must(err error) {
 	c.t.Helper()

@@ -165,7 +165,7 @@ func TestUsers(t *testing.T) {
 		c.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
 		_, err := c.admin.CreateACLs(c.t.Context(), kadm.NewACLs().Allow("User:alice").Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite))
 		c.must(err)
-		time.Sleep(time.Second)
+		c.pass(time.Second)
 		for _, test := range [][3]string{
 			{"", "t", `401 {"error_code":40101`}, {"alice:wrong@", "t", "401 "},
 			{"alice:p@", "unknown", `403 {"error_code":40301,"message":"User:alice may not write`},
@@ -200,18 +200,18 @@ func TestQuota(t *testing.T) {
 				Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("http")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: rate}},
 			}})
 			c.must(err)
-			time.Sleep(time.Second)
+			c.pass(time.Second)
 			path, began := fmt.Sprint("POST /topics/t/partitions/", partition), time.Now()
 			for range 150 {
 				if got := c.post(path, plain, strings.Repeat("x", size)); !strings.HasPrefix(got, "200 ") {
 					c.expect(got, "429 ")
-					time.Sleep(time.Second)
+					c.pass(time.Second)
 				}
 			}
 			if took := time.Since(began); took < 15*time.Second {
 				c.t.Errorf("partition %d: 30 seconds of quota are used in %s", partition, took)
 			}
-			time.Sleep(time.Minute)
+			c.pass(time.Minute)
 			c.expect(c.post(path, plain, strings.Repeat("x", 50*rate)), "200 ")
 			c.expect(c.post(path, plain, "x"), "429 ", "exceeded its quota")
 		})
@@ -252,7 +252,7 @@ func TestBackpressure(t *testing.T) {
 				_ = conn.Close()
 			})
 		}
-		time.Sleep(5 * time.Second)
+		c.pass(5 * time.Second)
 		began := time.Now()
 		c.must(c.client().ProduceSync(c.t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 400_000)}).FirstErr())
 		if took := time.Since(began); took > time.Second {

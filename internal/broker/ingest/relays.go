@@ -1,10 +1,16 @@
 package ingest
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/auth"
+	"ottla/internal/protocol/relay"
 )
 
 // relays are the connections to other leaders. Each carries one request at a time: responses come
@@ -16,17 +22,28 @@ type relays struct {
 	free map[int32][]time.Time
 }
 
-// use calls send with the purpose of a connection that is free. send returns for how much longer
-// the leader will not read from it.
-func (r *relays) use(leader int32, send func(purpose string) (busy time.Duration, err error)) error {
-	i := r.take(leader)
-	busy, err := send("http-" + strconv.Itoa(i))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.free[leader][i] = time.Now().Add(busy)
-	return err
+// relay sends a request to another leader, notes the outcomes, and returns the throttle time.
+func (q *request) relay(leader int32, req *kmsg.ProduceRequest, queues []*queue) (throttle time.Duration, err error) {
+	// The call outlasts a client that leaves. Otherwise each would leave a busy connection behind.
+	deadline, _ := q.ctx.Deadline()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.ctx), min(time.Until(deadline), attemptTimeout+time.Second))
+	defer cancel()
+	relay.Set(req, auth.From(ctx))
+	i := q.relays.take(leader)
+	resp, err := q.o.CallBroker(ctx, leader, "http-"+strconv.Itoa(i), req)
+	switch {
+	case err == nil:
+		throttle = noteOutcomes(queues, resp)
+		q.relays.put(leader, i, throttle)
+	case ctx.Err() != nil: // the leader may still owe the response
+		q.relays.put(leader, i, attemptTimeout)
+	default:
+		q.relays.put(leader, i, 0)
+	}
+	return throttle, err
 }
 
+// take returns the number of a connection that is free.
 func (r *relays) take(leader int32) int {
 	now := time.Now()
 	r.mu.Lock()
@@ -38,6 +55,13 @@ func (r *relays) take(leader int32) int {
 	if i < 0 {
 		i, r.free[leader] = len(r.free[leader]), append(r.free[leader], now)
 	}
-	r.free[leader][i] = now.Add(2 * Timeout) // until use has returned
+	r.free[leader][i] = now.Add(2 * Timeout) // until put
 	return i
+}
+
+// put frees a connection once the leader is no longer busy with it.
+func (r *relays) put(leader int32, i int, busy time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.free[leader][i] = time.Now().Add(busy)
 }

@@ -98,9 +98,12 @@ func (q *request) respond(w http.ResponseWriter, refusal *failure) int {
 			worst = f
 		}
 	}
-	status, out := q.writeHeader(w, worst), append(q.out[:0], '{')
+	status, header, out := http.StatusOK, w.Header(), append(q.out[:0], '{')
+	if header["Content-Type"] = jsonType; q.format.isProxy() {
+		header["Content-Type"] = proxyType
+	}
 	if worst != nil {
-		out = worst.appendTo(out, `"message":`)
+		status, out = worst.writeHeader(w), worst.appendTo(out, `"message":`)
 	}
 	if len(entries) > 0 {
 		if worst != nil {
@@ -108,7 +111,7 @@ func (q *request) respond(w http.ResponseWriter, refusal *failure) int {
 		}
 		out = append(out, `"offsets":[`...)
 		for i := range entries {
-			if len(out) > maxPooled/4 {
+			if worst != nil && len(out) > maxPooled/4 { // no memory is reserved for messages
 				_, _ = w.Write(out) // a client that has left misses nothing
 				out = out[:0]
 			}
@@ -118,21 +121,17 @@ func (q *request) respond(w http.ResponseWriter, refusal *failure) int {
 			out = append(out, `,"key_schema_id":null,"value_schema_id":null`...)
 		}
 	}
-	q.out = append(out, "}\n"...)
+	if q.out = append(out, "}\n"...); worst == nil {
+		header["Content-Length"] = []string{strconv.Itoa(len(q.out))} // chunks take more writes
+	}
 	_, _ = w.Write(q.out)
 	return status
 }
 
 var jsonType, proxyType = []string{"application/json"}, []string{"application/vnd.kafka.v2+json"}
 
-func (q *request) writeHeader(w http.ResponseWriter, f *failure) (status int) {
+func (f *failure) writeHeader(w http.ResponseWriter) (status int) {
 	header := w.Header()
-	if header["Content-Type"] = jsonType; q.format.isProxy() {
-		header["Content-Type"] = proxyType
-	}
-	if f == nil {
-		return http.StatusOK
-	}
 	switch f.kind {
 	case unauthenticated:
 		header.Set("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)

@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"ottla/internal/base/topicpartition"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/protocol/relay"
 	"ottla/internal/record"
 )
 
@@ -60,8 +58,9 @@ func (r *refusal) Error() string {
 // or a failure.
 func (q *request) send() {
 	queues, now := q.partitionEntries(), time.Now().UnixMilli()
-	// A batch has up to 70 bytes more than its records, and a queue takes about 200.
-	if f := q.reserve(q.size + 270*len(queues)); f != nil {
+	// The response takes the place of the batches, with up to 80 bytes for a stored record. A queue
+	// and the header of its batch take about 270.
+	if f := q.reserve(max(q.size, 80*len(q.entries)) + 270*len(queues)); f != nil {
 		for _, p := range queues {
 			q.end(p, func(int) *failure { return f })
 		}
@@ -175,22 +174,20 @@ func (q *request) attempt(queues []*queue, timestamp int64, limit int) {
 		}
 	}
 	slices.SortFunc(queues, func(a, b *queue) int { return cmp.Compare(a.leader, b.leader) })
-	var others sync.WaitGroup
-	for len(queues) > 0 {
-		n := 1
-		for n < len(queues) && queues[n].leader == queues[0].leader {
-			n++
-		}
-		switch same := queues[:n]; {
-		case same[0].leader < 0:
-		case n == len(queues):
-			q.produce(same)
-		default:
-			others.Go(func() { q.produce(same) })
-		}
-		queues = queues[n:]
+	q.produceAll(queues)
+}
+
+// produceAll calls produce for each leader of queues, which are sorted by it, at the same time.
+func (q *request) produceAll(queues []*queue) {
+	other := slices.IndexFunc(queues, func(p *queue) bool { return p.leader != queues[0].leader })
+	if other < 0 {
+		q.produce(queues)
+		return
 	}
-	others.Wait()
+	var rest sync.WaitGroup
+	rest.Go(func() { q.produceAll(queues[other:]) })
+	q.produce(queues[:other])
+	rest.Wait()
 }
 
 // build makes a queue's batch. A retry does so again, because the leader changes it in place.
@@ -209,6 +206,10 @@ func (q *request) build(p *queue, timestamp int64, limit int) {
 
 // produce sends the batches of queues with the same leader, and notes the outcome in each.
 func (q *request) produce(queues []*queue) {
+	leader := queues[0].leader
+	if leader < 0 { // they have no batch
+		return
+	}
 	partitions := make([]kmsg.ProduceRequestTopicPartition, len(queues))
 	for i, p := range queues {
 		partitions[i].Partition, partitions[i].Records = p.Partition, p.batch
@@ -218,23 +219,11 @@ func (q *request) produce(queues []*queue) {
 		Topics: []kmsg.ProduceRequestTopic{{Topic: q.topic.Name, TopicID: q.topic.ID, Partitions: partitions}},
 	}
 	var throttle time.Duration
-	read := func(resp kmsg.Response) { throttle = noteOutcomes(queues, resp.(*kmsg.ProduceResponse)) }
 	var err error
-	if leader := queues[0].leader; leader == q.o.View.NodeID {
-		err = q.o.CallHere(q.ctx, req, read)
+	if leader == q.o.View.NodeID {
+		err = q.o.CallHere(q.ctx, req, func(resp kmsg.Response) { throttle = noteOutcomes(queues, resp) })
 	} else {
-		relay.Set(req, auth.From(q.ctx))
-		err = q.relays.use(leader, func(purpose string) (busy time.Duration, err error) {
-			ctx, cancel := context.WithTimeout(q.ctx, attemptTimeout+time.Second)
-			defer cancel()
-			resp, err := q.o.CallBroker(ctx, leader, purpose, req)
-			if err != nil && ctx.Err() != nil {
-				return attemptTimeout, err // the leader may still owe the response
-			} else if err == nil {
-				read(resp)
-			}
-			return throttle, err
-		})
+		throttle, err = q.relay(leader, req, queues)
 	}
 	if throttle > 0 {
 		q.throttles.note(auth.From(q.ctx).Principal.Name, throttle)
@@ -249,7 +238,8 @@ func (q *request) produce(queues []*queue) {
 var errNoOutcome = errors.New("the leader's response lacks the partition")
 
 // noteOutcomes reads a response, and returns its throttle time.
-func noteOutcomes(queues []*queue, resp *kmsg.ProduceResponse) time.Duration {
+func noteOutcomes(queues []*queue, response kmsg.Response) time.Duration {
+	resp := response.(*kmsg.ProduceResponse)
 	for i, p := range queues {
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(queues) || resp.Topics[0].Partitions[i].Partition != p.Partition {
 			p.err = errNoOutcome
@@ -282,7 +272,7 @@ func (q *request) settle(p *queue) (ended bool) {
 		return p.left == 0
 	case !refused:
 		return false
-	case r.code == kerr.OutOfOrderSequenceNumber, r.code == kerr.UnknownProducerID, r.code == kerr.InvalidProducerEpoch:
+	case r.code == kerr.OutOfOrderSequenceNumber, r.code == kerr.InvalidProducerEpoch:
 		// The partition has lost the producer's earlier batches, so it does not have this one.
 		q.giveUpSequence(p)
 		return false

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/certs"
@@ -19,6 +20,13 @@ type HTTPUsers struct {
 	listener  string
 	passwords *ConsoleUsers
 	keeper    *certs.Keeper // of the broker's first TLS listener; nil if it has none
+	last      atomic.Pointer[requirement]
+}
+
+// A requirement is the result of [HTTPUsers.required] under one configuration.
+type requirement struct {
+	config   *config.Config
+	required bool
 }
 
 // NewHTTPUsers returns what authenticates the clients of a listener, whose name their sessions
@@ -44,9 +52,14 @@ func (u *HTTPUsers) Secure(l net.Listener) (_ net.Listener, scheme string) {
 // required reports whether any listener of the broker authenticates its clients.
 func (u *HTTPUsers) required() bool {
 	c := u.passwords.view.Config()
-	return slices.ContainsFunc(c.BrokerListeners(), func(l config.Endpoint) bool {
-		return l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required"
-	})
+	last := u.last.Load()
+	if last == nil || last.config != c {
+		last = &requirement{c, slices.ContainsFunc(c.BrokerListeners(), func(l config.Endpoint) bool {
+			return l.UsesSASL() || l.SecurityProtocol == "SSL" && c.Listener(l.Name).String("ssl.client.auth") == "required"
+		})}
+		u.last.Store(last)
+	}
+	return last.required
 }
 
 // Authenticate returns the session of a request: by its password or bearer token, else by its

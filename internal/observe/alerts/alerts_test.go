@@ -40,6 +40,7 @@ func metrics(t *testing.T) (found []metric) {
 		"listeners": "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "log.dirs": filepath.Join(dir, "data"),
 		"remote.log.storage.system.enable": "true", "ottla.remote.url": "file://" + dir, "ottla.schema.registry.listener": "127.0.0.1:0",
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"ottla.http.produce.listener": "127.0.0.1:0",
 	}})
 	if err != nil {
 		t.Fatal(err)
