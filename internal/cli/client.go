@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
@@ -65,6 +66,9 @@ func (a *app) dialWith(ctx context.Context, c *clientconfig.Config, extra ...kgo
 		return client, err
 	case errors.As(err, new(*handshake.ThrottledError)):
 		return nil, admin.Failed("connect to "+servers, err, "", "")
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && c.UsesKerberos():
+		_, why, _ := strings.Cut(err.Error(), kerr.SaslAuthenticationFailed.Error()+": ")
+		return nil, admin.Failed("authenticate to "+servers, err, why, "the broker's log has the cause")
 	case exitCode(err) == ExitForbidden:
 		return nil, admin.Failed("authenticate to "+servers, err, "", "check sasl.mechanism, and the username and password in sasl.jaas.config")
 	case errors.Is(err, context.DeadlineExceeded) && slices.ContainsFunc(seeds, listens):

@@ -222,7 +222,7 @@ func TestUsageErrors(t *testing.T) {
 		{"bench produce --records x", "--records x: write a number, such as 200000 or 5M"},
 		{"topic list -X acks", "-X acks: write key=value"},
 		{"topic list -X acks=2", "client property acks=2: choose all, 1 or 0"},
-		{"topic list -X security.protocol=SASL_PLAINTEXT", `client property sasl.jaas.config has no username="…", and sasl.username is not set`},
+		{"topic list -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN", `client property sasl.jaas.config has no username="…", and sasl.username is not set`},
 	} {
 		code, stdout, stderr := run(t, "", strings.Fields(test.line)...)
 		if code != ExitUsage || stdout != "" || stderr != "ottla: "+test.want+"\n" {

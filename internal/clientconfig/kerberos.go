@@ -11,7 +11,13 @@ import (
 	"ottla/internal/config"
 )
 
-// usesKerberos reports whether the mechanism is GSSAPI. That is the default, but not for somebody
+// UsesKerberos reports whether a client with SASL authenticates by GSSAPI.
+func (c *Config) UsesKerberos() bool {
+	options, err := c.loginOptions()
+	return err == nil && c.usesKerberos(options)
+}
+
+// usesKerberos takes the options of the login module. GSSAPI is the default, but not for somebody
 // who gives a user name and has only forgotten the mechanism.
 func (c *Config) usesKerberos(options map[string]string) bool {
 	name := c.values["sasl.mechanism"]
@@ -54,5 +60,5 @@ func (c *Config) aboutKerberos(err error) error {
 	case c.Has("sasl.mechanism"):
 		return c.invalid("sasl.mechanism", err)
 	}
-	return fmt.Errorf("client property sasl.mechanism is not set, and its default is GSSAPI (Kerberos): %w", err)
+	return fmt.Errorf("client property sasl.mechanism is not set; for a password set it and sasl.jaas.config. Its default is GSSAPI (Kerberos): %w", err)
 }

@@ -58,11 +58,10 @@ func Inline(l config.KerberosLogin) (map[string]string, error) {
 // Check reads the keytabs and the krb5.conf of a node, and returns why it cannot start, or nil.
 func Check(c *config.Config) (errs error) {
 	for _, listener := range c.KerberosListeners() {
-		err := c.CheckLogin(listener, sasl.GSSAPI)
-		if err == nil {
-			_, err = Acceptor(c, listener, nil)
+		if err := c.CheckLogin(listener, sasl.GSSAPI); err != nil {
+			return err // it names the listener
 		}
-		if err != nil {
+		if _, err := Acceptor(c, listener, nil); err != nil {
 			errs = errors.Join(errs, fmt.Errorf("GSSAPI at listener %s: %w", listener, err))
 		}
 	}
