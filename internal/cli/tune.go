@@ -57,9 +57,9 @@ const (
 	releaseShare = 200
 )
 
-// releaseMemory gives the memory of a burst back to the page cache, until ctx ends. A sync.Pool lets
-// go of its buffers at the second collection without their use, and a broker that has calmed down
-// allocates so little that Go would collect only every two minutes.
+// releaseMemory gives the memory of a burst back to the page cache, until ctx ends. A sync.Pool
+// lets go of its buffers at the second collection without their use, and a broker that has calmed
+// down allocates so little that Go would collect only every two minutes.
 func releaseMemory(ctx context.Context) {
 	least, collections := uint64(math.MaxUint64), uint64(0)
 	for wait := time.Duration(0); sleep.For(ctx, wait) == nil; {

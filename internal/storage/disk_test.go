@@ -111,8 +111,8 @@ func TestCompressedPowerCuts(t *testing.T) {
 	}
 }
 
-// cutPowerOfSlowDisk appends records of a size, and checks the disk after a power cut at each change.
-// It returns how many commits have overlapped at most, and the bytes of the last.
+// cutPowerOfSlowDisk appends records of a size, and checks the disk after a power cut at each
+// change. It returns how many commits have overlapped at most, and the bytes of the last.
 func cutPowerOfSlowDisk(t *testing.T, appends, size int, o DirOptions) (most, lastBytes int) {
 	synctest.Test(t, func(t *testing.T) {
 		s, topics := newJournalScriptAs(t, o), []string{"plain", "other"}

@@ -82,9 +82,9 @@ type Client interface {
 	Err() error
 }
 
-// Next returns how many bytes of a slice above SmallRange to send next, from byte at on. It waits until they are loaded.
-// The bytes of the last call count as sent. It fails only if ctx has ended or the client has gone:
-// [Slice.SendRange] meets the errors of the disk.
+// Next returns how many bytes of a slice above SmallRange to send next, from byte at on. It waits
+// until they are loaded. The bytes of the last call count as sent. It fails only if ctx has ended
+// or the client has gone: [Slice.SendRange] meets the errors of the disk.
 func (st *Stream) Next(ctx context.Context, to Client, s *Slice, at int) (int, error) {
 	if !s.cold {
 		return s.size - at, nil

@@ -109,8 +109,8 @@ func TestReadersShareLoadAndVerification(t *testing.T) {
 	})
 }
 
-// No corrupt byte is sent. After an intact batch the rest is padding. A corrupt first batch ends the
-// response, and the next plan knows of it.
+// No corrupt byte is sent. After an intact batch the rest is padding. A corrupt first batch ends
+// the response, and the next plan knows of it.
 func TestStreamMeetsCorruption(t *testing.T) {
 	for _, victim := range []int{2, 3, 7} {
 		for at, restored := range map[int64]bool{5000: false, 10: false, 6: true, 15: true} { // a record, the length, the base offset, the leader epoch

@@ -27,8 +27,9 @@ const (
 	// has to be filled with zeros first. A larger one would save little: by then the average log
 	// has had two write-backs, and the sync adds two requests for metadata to them.
 	sweepBytesPerLog, leastSweepBytes = 2 * leastWriteback, 8 << 20
-	// A start after a power failure reads and writes those bytes, which takes a cloud volume a second
-	// for each mostSweepBytes. They are exceeded only if a sync would write less than a request costs.
+	// A start after a power failure reads and writes those bytes, which takes a cloud volume a
+	// second for each mostSweepBytes. They are exceeded only if a sync would write less than a
+	// request costs.
 	mostSweepBytes, leastBytesPerLog = 128 << 20, 32 << 10
 	// sweepStep is how often a sweep syncs the logs that have become due.
 	sweepStep = 50 * time.Millisecond

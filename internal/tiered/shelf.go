@@ -16,9 +16,9 @@ type shelf[K comparable, V any] struct {
 	slots   slots        // one for each thing that is being loaded
 	size    func() int64 // how much there may be together, in the unit of get
 	drop    func(V)      // takes back what is on the shelf no more
-	// hold is how long something stays that is not taken yet, after it was loaded or last asked for,
-	// but not beyond untaken. Without that, readers of more than there is room for would take it
-	// from each other, and load it again and again.
+	// hold is how long something stays that is not taken yet, after it was loaded or last asked
+	// for, but not beyond untaken. Without that, readers of more than there is room for would take
+	// it from each other, and load it again and again.
 	hold time.Duration
 	mu   struct {
 		sync.Mutex

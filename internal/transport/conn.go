@@ -114,8 +114,8 @@ func (c *Conn) Usage() *usage.Meter { return &c.usage }
 // RemoteAddr returns the address of the client.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 
-// Err returns an error if the connection has ended, or the client has closed it. It asks the system,
-// since nothing is read while a request is handled.
+// Err returns an error if the connection has ended, or the client has closed it. It asks the
+// system, since nothing is read while a request is handled.
 func (c *Conn) Err() error {
 	if c.frames.socket.hungUp() {
 		return io.EOF

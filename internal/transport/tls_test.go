@@ -137,7 +137,7 @@ func TestUntrustedCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		go func() {
-			if err := f.Serve(keeper.Listen(l), Listener{Name: "SSL", Kind: protocol.OnBroker, Untrusted: keeper.Untrusted}); !errors.Is(err, ErrClosed) {
+			if err := f.Serve(l, Listener{Name: "SSL", Kind: protocol.OnBroker, Secure: keeper.Listen, Untrusted: keeper.Untrusted}); !errors.Is(err, ErrClosed) {
 				t.Errorf("Serve: %v", err)
 			}
 		}()

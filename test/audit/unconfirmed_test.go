@@ -94,6 +94,7 @@ func TestTableDeletedDuringElection(t *testing.T) {
 				table := protocol.TableSpec{Name: "t", Topic: "t", Mode: protocol.TableAppend}
 				active := int(c.admin.Controller(t.Context()))
 				c.createTopic("t", []int32{int32(active)})
+				c.wait(time.Second) // another broker may have responded
 				c.send(active, &protocol.AlterTableRequest{Op: protocol.CreateTable, Spec: table})
 				deletion := &protocol.AlterTableRequest{Op: protocol.DeleteTable, Spec: table}
 				_, err := c.user("shop").client.Broker(active).Request(t.Context(), deletion)

@@ -35,8 +35,8 @@ var mutants = []mutant{
 	},
 	{
 		name: "commits after a torn one are replayed", file: "internal/storage/journal/read.go",
-		old: "return e.sequence > missing",
-		new: "return e.sequence > missing && false",
+		old: "return e.commit.sequence > missing",
+		new: "return e.commit.sequence > missing && false",
 	},
 	{
 		name: "the journal commits again after a failure", file: "internal/storage/journal/commit.go",

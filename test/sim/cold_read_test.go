@@ -86,8 +86,8 @@ func (b backlog) read(t *testing.T, cl *kgo.Client, partitions int) {
 	}
 }
 
-// countLoads evicts the node's files, and counts the bytes of topic "r" that it then loads. The disk
-// takes a millisecond for each request.
+// countLoads evicts the node's files, and counts the bytes of topic "r" that it then loads. The
+// disk takes a millisecond for each request.
 func (n *node) countLoads() *atomic.Int64 {
 	loaded := new(atomic.Int64)
 	n.fs.DropCaches()
@@ -108,8 +108,8 @@ func (b backlog) expectReadOnce(t *testing.T, by string, bytes int64) {
 	}
 }
 
-// TestBacklogIsReadOnce counts the bytes that a leader loads for each kind of reader. Its page cache
-// cannot hold a round of fetches, so the previous batch of a partition is always gone.
+// TestBacklogIsReadOnce counts the bytes that a leader loads for each kind of reader. Its page
+// cache cannot hold a round of fetches, so the previous batch of a partition is always gone.
 func TestBacklogIsReadOnce(t *testing.T) {
 	for _, b := range []backlog{
 		{partitions: 24, batches: 1500, batchBytes: 1 << 10, memory: 32 << 20},
@@ -172,8 +172,8 @@ func (s *countingStore) Get(ctx context.Context, name string, off, n int64) (io.
 	return s.Store.Get(ctx, name, off, n)
 }
 
-// TestRemoteBacklogIsReadOnce: the cache of remote reads has space for a third of the partitions, and
-// the consumer takes 10 s for an extent.
+// TestRemoteBacklogIsReadOnce: the cache of remote reads has space for a third of the partitions,
+// and the consumer takes 10 s for an extent.
 func TestRemoteBacklogIsReadOnce(t *testing.T) {
 	b := backlog{partitions: 12, batches: 12, batchBytes: 900 << 10, memory: 256 << 20, pause: time.Second}
 	synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,8 @@ func (a *Creator) isForming(img *metadata.Image) bool {
 }
 
 // hasNewcomers reports whether brokers of a new cluster have registered, and are about to be
-// unfenced. A topic would begin without them in its ISR, and refuse acks=all until they have joined.
+// unfenced. A topic would begin without them in its ISR, and refuse acks=all until they have
+// joined.
 func (a *Creator) hasNewcomers(img *metadata.Image) bool {
 	if img.TopicCount() > 0 || time.Since(a.view.Began) >= formationWait {
 		return false

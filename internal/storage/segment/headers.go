@@ -189,8 +189,8 @@ func (p *Pin) RestoreHeaders(from, to int64) bool {
 }
 
 // scanStart returns the position and the offset of a batch from which a scan can check each header
-// with bytes from pos on. That is an indexed batch before those, or the segment's start, so that the
-// scan sees their predecessors. Those may long have left the page cache. So a batch at pos does
+// with bytes from pos on. That is an indexed batch before those, or the segment's start, so that
+// the scan sees their predecessors. Those may long have left the page cache. So a batch at pos does
 // without them if other evidence confirms the two fields that its CRC does not cover.
 func (p *Pin) scanStart(pos int64) (start, due int64) {
 	m, next, err := p.around(byPos, pos-record.HeaderSize)
@@ -211,8 +211,8 @@ func (p *Pin) scanStart(pos int64) (start, due int64) {
 	return at, h.BaseOffset
 }
 
-// indexed returns the header of an indexed batch, if the index confirms its offsets. ok is false for
-// the zero mark.
+// indexed returns the header of an indexed batch, if the index confirms its offsets. ok is false
+// for the zero mark.
 func (p *Pin) indexed(m mark) (h record.Header, ok bool) {
 	if m.pos <= 0 {
 		return h, false

@@ -16,8 +16,8 @@ import (
 // readers share.
 
 const (
-	// A miss that continues the last one loads at least so many bytes: for a scan of a whole segment,
-	// and for a walk over headers. A reader of records loads only what it is given.
+	// A miss that continues the last one loads at least so many bytes: for a scan of a whole
+	// segment, and for a walk over headers. A reader of records loads only what it is given.
 	scanLoad, walkLoad = 2 << 20, 256 << 10
 	// loadPieces is how many pieces of one load may be in flight.
 	loadPieces = 8
