@@ -197,7 +197,11 @@ func (n *Node) Close() error { return n.stop(n.Err()) }
 
 // stop closes the node, because of a failure or, if that is nil, on request.
 func (n *Node) stop(failure error) error {
-	return n.tasks.stop(func() { n.recordStop(failure); n.handOver() }, func() { _ = n.listeners.Server.Close() }) // Listeners.Close reports the sockets
+	err := n.tasks.stop(func() { n.recordStop(failure); n.handOver() }, func() { _ = n.listeners.Server.Close() }) // Listeners.Close reports the sockets
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.Join(err, n.dirs.Hanging())
+	}
+	return err
 }
 
 // dirFailed reacts to a log directory whose disk failed: its partitions are out of service, and the

@@ -257,7 +257,7 @@ func TestCloseWithHungDisk(t *testing.T) {
 		hangs    string
 		want     error
 	}{
-		"of partitions": {map[string]string{"log.dirs": "/disk", "metadata.log.dir": "/data"}, "/disk", context.DeadlineExceeded},
+		"of partitions": {map[string]string{"log.dirs": "/disk", "metadata.log.dir": "/data"}, "/disk", logdirs.ErrHangs},
 		"of everything": {nil, "/data", logdirs.ErrHangs},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"ottla/internal/host/logdirs"
 )
 
 // A supervisor owns the goroutines of a node, and knows what to close when it stops.
@@ -87,8 +85,7 @@ func (s *supervisor) stop(handOver, disconnect func()) error {
 // node from stopping.
 const closeWait = 10 * time.Second
 
-// within runs f, for closeWait at most. Nothing but a disk keeps f longer, and then it ends when
-// the disk answers, or with the process.
+// within runs f, and waits for closeWait at most. After that f ends by itself, or with the process.
 func within(doing string, f func()) error {
 	done := make(chan struct{})
 	go func() {
@@ -101,6 +98,6 @@ func within(doing string, f func()) error {
 	case <-done:
 		return nil
 	case <-timer.C:
-		return fmt.Errorf("%s within %v: %w", doing, closeWait, logdirs.ErrHangs)
+		return fmt.Errorf("%s within %v: %w", doing, closeWait, context.DeadlineExceeded)
 	}
 }

@@ -191,6 +191,17 @@ const CloseTimeout = 2 * time.Minute
 // ErrHangs says that the node has stopped waiting for a disk.
 var ErrHangs = errors.New("a disk does not respond")
 
+// Hanging returns ErrHangs if a call to a disk has not returned. It is for after Close, which
+// leaves no other calls.
+func (s *Set) Hanging() error {
+	for _, files := range s.files {
+		if calls := files.Due(); len(calls) > 0 {
+			return fmt.Errorf("%s: %w", calls[0].Subject, ErrHangs)
+		}
+	}
+	return nil
+}
+
 // Close closes the directories, the last one first.
 func (s *Set) Close(how Shutdown) error {
 	var errs []error
@@ -219,6 +230,6 @@ func (s *Set) close(d *storage.Dir, how Shutdown) error {
 	case err := <-closed:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("close log directory %s, with the metadata log in it: %w", d.Path(), ErrHangs)
+		return fmt.Errorf("close log directory %s, with the metadata log in it: %w", d.Path(), ctx.Err())
 	}
 }

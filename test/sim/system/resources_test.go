@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"ottla/internal/base/vfs"
-	"ottla/internal/host/logdirs"
 )
 
 // These checks look for what nodes do not release. The bubble itself checks goroutines: a run
@@ -45,7 +44,7 @@ func (m *machine) checkReleased(p *process, disk *vfs.Mem, ended error) {
 	files, conns := disk.OpenFiles(), m.cluster.net.OpenConns(m.host)
 	switch {
 	case m.isKilled(p): // the connections may be its successor's
-	case (errors.Is(ended, logdirs.ErrHangs) || errors.Is(ended, context.DeadlineExceeded)) && m.holdsUpFiles():
+	case errors.Is(ended, context.DeadlineExceeded) && m.holdsUpFiles():
 	case len(files) > 0:
 		m.cluster.fail("leak", "node %d has ended, and left these files open: %v", m.id, files)
 	case len(conns) > 0 && m.cluster.net.stray == nil: // a stray request has a connection of its own
