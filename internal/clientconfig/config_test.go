@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
 )
 
@@ -233,7 +232,7 @@ func TestUnsecuredToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, token, _ := strings.Cut(strings.TrimRight(string(first), "\x01"), "auth=Bearer ")
-		if got, err := sasl.UnsignedTokens(sasl.Claims{User: "sub"})(t.Context(), token); err != nil || got.User != "ada" {
+		if got, err := unsignedTokens(t)(t.Context(), token); err != nil || got.User != "ada" {
 			t.Errorf("%s: %+v, %v", property, got, err)
 		}
 	}

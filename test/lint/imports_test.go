@@ -34,7 +34,8 @@ var mayImport = map[string]string{
 	"auth/kerberos/gssapi": "auth/kerberos auth/sasl config",
 	"auth/sasl":            "auth",
 	"auth/mskiam":          "auth/awsconfig",
-	"auth/oidc":            "auth/certs auth/sasl config",
+	"auth/oidc":            "auth/sasl config",
+	"auth/oidc/token":      "auth auth/certs auth/oidc auth/sasl config",
 	"broker": "broker/charts observe/history observe/rebalance audit/trail audit auth auth/sasl broker/autocreate errcode broker/hosting broker/lag broker/lifecycle broker/reach broker/remote broker/symptoms capacity " +
 		"broker/report config controller/client coordinator coordinator/share metadata mirror host/localapi " +
 		"host/logdirs host/network host/security host/view observe/clientmetrics observe/health observe/checklist observe/usage policy protocol " +
@@ -116,7 +117,7 @@ var mayImport = map[string]string{
 	"observe/grouplag":      "protocol",
 	"observe/health":        "observe/grouplag observe/rebalance protocol protocol/records",
 	"observe/rebalance":     "audit/timeline",
-	"ottla":                 "auth/kerberos auth/kerberos/gssapi auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
+	"ottla":                 "auth/kerberos auth/kerberos/gssapi auth/oidc auth/oidc/token auth/mskiam clientconfig config console console/sso node host/security objstore objstore/s3",
 	"policy":                "config metadata protocol/records",
 	"protocol/coordinators": "protocol/records",
 	"protocol/handshake":    "protocol",
@@ -178,7 +179,7 @@ var mayImport = map[string]string{
 	"test/e2e/padding":   "record",
 	"test/stores":        "objstore",
 	"test/testenv/kafka": "test/testenv",
-	"test/testnode":      "auth config node protocol record transport/memnet table test/assertions",
+	"test/testnode":      "auth auth/oidc auth/oidc/token config node protocol record transport/memnet table test/assertions",
 	"test/verdict":       "test/verdict/tally",
 	"tools/gen/protocol": "test/testenv",
 	"tools/gen/records":  "test/testenv",

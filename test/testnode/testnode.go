@@ -15,12 +15,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/auth"
+	"ottla/internal/auth/oidc"
+	"ottla/internal/auth/oidc/token"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/node"
 	"ottla/internal/transport/memnet"
 	_ "ottla/test/assertions" // every node of a test checks its invariants
 )
+
+func init() { oidc.Register(token.Library{}) }
 
 // Timeout is the longest wait for an answer, and for a node to start.
 const Timeout = 10 * time.Second

@@ -3,7 +3,7 @@
 // who it is. The transport carries the messages.
 //
 // The credentials are the broker's: it gives functions that look them up. The package reads no
-// files, and asks over the network only for the keys that sign tokens.
+// files, and uses no network.
 //
 // Nothing that a client is told says whether a user exists.
 package sasl

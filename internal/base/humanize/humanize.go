@@ -10,14 +10,15 @@ import (
 	"fmt"
 	"math"
 
-	gohumanize "github.com/dustin/go-humanize"
+	"golang.org/x/text/language"
+	"golang.org/x/text/message"
 )
 
 // Integer is the type of a number of things.
 type Integer interface{ int | int16 | int32 | int64 }
 
 // Count formats n with thousands separators: 1,204.
-func Count[N Integer](n N) string { return gohumanize.Comma(int64(n)) }
+func Count[N Integer](n N) string { return message.NewPrinter(language.English).Sprint(int64(n)) }
 
 // Plural formats n with a noun whose plural ends in s: 1 partition, 1,204 partitions.
 func Plural[N Integer](n N, noun string) string { return PluralOf(n, noun, noun+"s") }

@@ -108,7 +108,11 @@ func (a *Authenticator) mechanism(c *config.Config, listener, name string, modul
 			}).Begin()
 		}, nil
 	case sasl.OAUTHBEARER:
-		return a.oauthBearer(c.Listener(listener).Mechanism(name), module)
+		check, err := oidc.Check(c.Listener(listener).Mechanism(name), module.Options) // CheckLogin has seen that the risk of unsigned tokens is accepted
+		if err != nil {
+			return nil, err
+		}
+		return sasl.OAuthBearer(check), nil
 	case sasl.GSSAPI:
 		return kerberos.Acceptor(c, listener, &a.replays)
 	}
@@ -160,36 +164,3 @@ func (a *Authenticator) scramCredential(mechanism string) func(user string) (sas
 	}
 }
 
-func expectedClaims(s config.Scope) sasl.Claims {
-	return sasl.Claims{
-		Audience: s.List("sasl.oauthbearer.expected.audience"), Issuer: s.String("sasl.oauthbearer.expected.issuer"),
-		User: s.String("sasl.oauthbearer.sub.claim.name"), Groups: s.String(groupsClaim), Skew: s.Duration("sasl.oauthbearer.clock.skew.seconds"),
-	}
-}
-
-// signedTokens returns the check of signed tokens, or nil if the settings name no keys.
-func signedTokens(s config.Scope, module config.LoginModule) (sasl.TokenCheck, error) {
-	url := s.String("sasl.oauthbearer.jwks.endpoint.url")
-	if url == "" {
-		return nil, nil
-	}
-	client, err := oidc.HTTPClient(module.Options)
-	if err != nil {
-		return nil, err
-	}
-	return sasl.SignedTokens(sasl.NewKeySet(url, s.Duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"), client), expectedClaims(s)), nil
-}
-
-func (a *Authenticator) oauthBearer(s config.Scope, module config.LoginModule) (sasl.Mechanism, error) {
-	switch check, err := signedTokens(s, module); {
-	case err != nil:
-		return nil, err
-	case check != nil:
-		return sasl.OAuthBearer(check), nil
-	}
-	want := expectedClaims(s) // CheckLogin has seen that the risk of unsigned tokens is accepted
-	if claim := module.Options["unsecuredValidatorPrincipalClaimName"]; claim != "" {
-		want.User = claim
-	}
-	return sasl.OAuthBearer(sasl.UnsignedTokens(want)), nil
-}

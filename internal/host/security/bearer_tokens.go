@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"ottla/internal/auth/oidc"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/config"
 )
@@ -54,7 +55,7 @@ func (b *bearerTokens) user(ctx context.Context, token string) (sasl.Identity, e
 			return *who, nil
 		}
 		b.authenticator.logger.Debug("a bearer token is not valid", "error", err)
-		if errors.Is(err, sasl.ErrUnknownGroups) { // a listener that reads none would accept it
+		if errors.Is(err, oidc.ErrUnknownGroups) { // a listener that reads none would accept it
 			break
 		}
 	}
@@ -90,9 +91,10 @@ func listenerTokens(c *config.Config, l config.Endpoint) sasl.TokenCheck {
 		return nil
 	}
 	module, err := c.Login(l.Name, sasl.OAUTHBEARER)
-	if err != nil {
+	settings := scope.Mechanism(sasl.OAUTHBEARER)
+	if err != nil || settings.String("sasl.oauthbearer.jwks.endpoint.url") == "" {
 		return nil
 	}
-	check, _ := signedTokens(scope.Mechanism(sasl.OAUTHBEARER), module)
+	check, _ := oidc.Check(settings, module.Options)
 	return check
 }

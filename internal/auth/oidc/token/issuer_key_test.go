@@ -1,4 +1,4 @@
-package sasl
+package token
 
 import (
 	"crypto/ed25519"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"ottla/internal/auth/sasl"
 )
 
 // signedToken returns a valid token of the user alice.
@@ -32,9 +34,9 @@ func signedToken(t *testing.T, algorithm jose.SignatureAlgorithm, key any, id st
 }
 
 // checkAgainst returns a check of tokens whose issuer responds with the current text of body.
-func checkAgainst(body *string) (TokenCheck, *direct) {
+func checkAgainst(body *string) (sasl.TokenCheck, *direct) {
 	way := &direct{to: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, *body) })}
-	return SignedTokens(NewKeySet("http://issuer", time.Hour, &http.Client{Transport: way}), Claims{User: "sub"}), way
+	return signedTokens(newKeySet("http://issuer", time.Hour, &http.Client{Transport: way}), expectation{User: "sub"}), way
 }
 
 func TestKeySets(t *testing.T) {

@@ -1,4 +1,4 @@
-package sasl
+package token
 
 import (
 	"context"
@@ -16,9 +16,9 @@ import (
 	"ottla/internal/base/vfs"
 )
 
-// A KeySet has the public keys of those who issue tokens, as a JSON Web Key Set from an address.
+// A keySet has the public keys of those who issue tokens, as a JSON Web Key Set from an address.
 // Many goroutines may use it.
-type KeySet struct {
+type keySet struct {
 	url      string
 	refresh  time.Duration
 	client   *http.Client
@@ -26,17 +26,17 @@ type KeySet struct {
 	last     atomic.Pointer[fetchedKeys]
 }
 
-// fetchedKeys is the state of a KeySet after a fetch. It is immutable.
+// fetchedKeys is the state of a keySet after a fetch. It is immutable.
 type fetchedKeys struct {
 	keys  []issuerKey // of the last fetch that succeeded
 	tried time.Time   // when the last fetch ended
 	err   error       // of the last fetch
 }
 
-// NewKeySet returns the keys at an address, which is a URL of http, https or file. The first login
+// newKeySet returns the keys at an address, which is a URL of http, https or file. The first login
 // fetches them, and one login after each time of refresh. The client bounds how long that takes.
-func NewKeySet(address string, refresh time.Duration, client *http.Client) *KeySet {
-	k := &KeySet{url: address, refresh: refresh, client: client, fetching: make(chan struct{}, 1)}
+func newKeySet(address string, refresh time.Duration, client *http.Client) *keySet {
+	k := &keySet{url: address, refresh: refresh, client: client, fetching: make(chan struct{}, 1)}
 	k.fetching <- struct{}{}
 	k.last.Store(new(fetchedKeys))
 	return k
@@ -54,7 +54,7 @@ const (
 //
 // It fetches the keys again if they are old, or if the token's key is missing. Old keys stay valid
 // while another login fetches, and after a fetch has failed.
-func (k *KeySet) verify(ctx context.Context, token *jwt.JSONWebToken) ([]byte, error) {
+func (k *keySet) verify(ctx context.Context, token *jwt.JSONWebToken) ([]byte, error) {
 	before := k.last.Load()
 	payload, err := verifySignature(token, before.keys)
 	missing := errors.Is(err, errNoKey)
@@ -89,7 +89,7 @@ func (k *KeySet) verify(ctx context.Context, token *jwt.JSONWebToken) ([]byte, e
 
 // fetch replaces the keys by those at the address, unless another login has replaced before
 // meanwhile. The caller has taken the token of k.fetching, and fetch returns it.
-func (k *KeySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
+func (k *keySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
 	defer func() { k.fetching <- struct{}{} }()
 	if now := k.last.Load(); now != before {
 		return now
@@ -107,7 +107,7 @@ func (k *KeySet) fetch(ctx context.Context, before *fetchedKeys) *fetchedKeys {
 	return after
 }
 
-func (k *KeySet) read(ctx context.Context) ([]byte, error) {
+func (k *keySet) read(ctx context.Context) ([]byte, error) {
 	if u, err := url.Parse(k.url); err == nil && u.Scheme == "file" {
 		text, err := textfile.ReadValue(vfs.PathOfURL(u))
 		return []byte(text), err

@@ -1,4 +1,4 @@
-package oidc
+package token
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"ottla/internal/auth/certs"
+	"ottla/internal/auth/oidc"
 	"ottla/internal/base/textfile"
 	"ottla/internal/config"
 )
@@ -20,10 +21,6 @@ const (
 	passphrase   = "sasl.oauthbearer.assertion.private.key.passphrase"
 	templateFile = "sasl.oauthbearer.assertion.template.file"
 )
-
-// KeyOption is the option of the login module that has the private key for assertions as PEM. It is
-// librdkafka's property, and applies if no setting names a file with the key.
-const KeyOption = "sasl.oauthbearer.assertion.private.key.pem"
 
 // newAssertion returns how to get the token by which a client tells an issuer who it is; nil if the
 // settings ask for none. Files are read each time, so that they can be replaced.
@@ -50,7 +47,7 @@ func signAssertion(s config.Scope, inlineKey string) (string, error) {
 			return "", fmt.Errorf("%s: %w", templateFile, err)
 		}
 	}
-	key, from := inlineKey, KeyOption
+	key, from := inlineKey, oidc.KeyOption
 	if path := s.String(keyFile); path != "" {
 		text, err := textfile.ReadFile(path)
 		if err != nil {

@@ -1,4 +1,4 @@
-package oidc
+package token
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"ottla/internal/auth/certs"
+	"ottla/internal/auth/oidc"
 	"ottla/internal/base/textfile"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
@@ -40,7 +41,7 @@ func newRetriever(s config.Scope, options map[string]string) (retriever, error) 
 		},
 		bearer: strings.HasSuffix(s.String("sasl.oauthbearer.jwt.retriever.class"), ".JwtBearerJwtRetriever"),
 	}
-	if g.assertion, err = newAssertion(s, options[KeyOption]); err != nil {
+	if g.assertion, err = newAssertion(s, options[oidc.KeyOption]); err != nil {
 		return nil, err
 	}
 	switch {
@@ -50,13 +51,13 @@ func newRetriever(s config.Scope, options map[string]string) (retriever, error) 
 	case g.request.ClientID == "" || g.request.ClientSecret == "":
 		return nil, errors.New("the token endpoint needs client credentials: set sasl.oauthbearer.client.credentials.client.id and ….client.secret")
 	}
-	g.client, err = HTTPClient(options)
+	g.client, err = httpClient(options)
 	return g.retrieve, err
 }
 
-// HTTPClient returns the client with which to ask an issuer for tokens or keys. As in Kafka, the
+// httpClient returns the client with which to ask an issuer for tokens or keys. As in Kafka, the
 // ssl.* options of the login module say whom it trusts. It keeps no connection open.
-func HTTPClient(options map[string]string) (*http.Client, error) {
+func httpClient(options map[string]string) (*http.Client, error) {
 	store, err := certs.Load(options)
 	if err != nil {
 		return nil, fmt.Errorf("option of the login module: %w", err)

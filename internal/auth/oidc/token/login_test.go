@@ -1,4 +1,4 @@
-package oidc
+package token
 
 import (
 	"context"
@@ -64,7 +64,7 @@ func TestGrants(t *testing.T) {
 	const bearer = "jwt.retriever.class=org.apache.kafka.common.security.oauthbearer.JwtBearerJwtRetriever"
 	assertion, key := "assertion.file="+file(t, "a.b.c\n"), "assertion.private.key.file="+file(t, authority.New(t).Sign(authority.Subject{}))
 	logIn := func(trusted string, settings ...string) string {
-		m, err := LogIn(scope(t, append([]string{"token.endpoint.url=" + issuer.URL}, settings...)...),
+		m, err := Library{}.LogIn(scope(t, append([]string{"token.endpoint.url=" + issuer.URL}, settings...)...),
 			map[string]string{"clientId": "jaas", "extension_cluster": "c", "ssl.truststore.type": "PEM", "ssl.truststore.certificates": trusted})
 		var first []byte
 		if err == nil {

@@ -1,12 +1,12 @@
-// Package oidc gets the tokens with which ottla itself logs in by OAUTHBEARER: a node at other
-// nodes, and the command line at a cluster. It goes by Kafka's settings (KIP-768, KIP-1139).
-// Package sasl checks the tokens of others.
+// Package token checks the tokens with which clients authenticate by OAUTHBEARER, and retrieves
+// those of ottla itself: of a node for other nodes, and of the command line for a cluster. It goes
+// by Kafka's settings (KIP-768, KIP-1139).
 //
-// A token is used until it is due for renewal, and beyond that while the issuer does not answer.
-// No error has a secret or a token in it.
+// A retrieved token is used until it is due for renewal, and beyond that while the issuer does not
+// answer. No error has a secret or a token in it.
 //
-// Read [LogIn], then retrieve.go.
-package oidc
+// Read [Library.Check], then key_set.go; and [Library.LogIn], then retrieve.go.
+package token
 
 import (
 	"context"
@@ -19,15 +19,15 @@ import (
 	kafka "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
-	"ottla/internal/auth/sasl"
 	"ottla/internal/base/sleep"
 	"ottla/internal/config"
 )
 
-// LogIn returns how to log in by these settings and the options of the login module. It asks no
-// issuer yet: an error names a setting that is wrong. Many goroutines may use the result, which
-// starts none. Keep it, since it keeps the token.
-func LogIn(s config.Scope, options map[string]string) (kafka.Mechanism, error) {
+// Library implements [oidc.Library].
+type Library struct{}
+
+// LogIn implements [oidc.Library].
+func (Library) LogIn(s config.Scope, options map[string]string) (kafka.Mechanism, error) {
 	retrieve, err := newRetriever(s, options)
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (k *keeper) renew(ctx context.Context, old holding) *holding {
 		old.err, old.due = err, time.Now().Add(old.backoff.Next())
 		return &old
 	}
-	expires := sasl.ExpiryOf(token) // a token that does not say is good for this login only
+	expires := expiryOf(token) // a token that does not say is good for this login only
 	life := max(time.Until(expires), 0)
 	use := time.Duration(float64(life) * min(1, s.Double("sasl.login.refresh.window.factor")+rand.Float64()*s.Double("sasl.login.refresh.window.jitter")))
 	// Source: Kafka's ExpiringCredentialRefreshingLogin.

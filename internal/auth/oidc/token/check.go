@@ -1,6 +1,7 @@
-package sasl
+package token
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -13,10 +14,13 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"ottla/internal/auth"
+	"ottla/internal/auth/oidc"
+	"ottla/internal/auth/sasl"
+	"ottla/internal/config"
 )
 
-// Claims say what a token must have. Source: Kafka's keys sasl.oauthbearer.*.
-type Claims struct {
+// An expectation says what a token must have. Source: Kafka's keys sasl.oauthbearer.*.
+type expectation struct {
 	Audience []string // one of them; empty for any
 	Issuer   string   // empty for any
 	User     string   // the claim that names the user; sub as a rule
@@ -24,8 +28,23 @@ type Claims struct {
 	Skew     time.Duration
 }
 
-// ErrUnknownGroups refuses a token that is valid, except that its groups cannot be read.
-var ErrUnknownGroups = errors.New("its groups are unknown")
+// Check implements [oidc.Library].
+func (Library) Check(s config.Scope, options map[string]string) (sasl.TokenCheck, error) {
+	want := expectation{
+		Audience: s.List("sasl.oauthbearer.expected.audience"), Issuer: s.String("sasl.oauthbearer.expected.issuer"),
+		User: s.String("sasl.oauthbearer.sub.claim.name"), Groups: s.String("ottla.oauthbearer.groups.claim"), Skew: s.Duration("sasl.oauthbearer.clock.skew.seconds"),
+	}
+	url := s.String("sasl.oauthbearer.jwks.endpoint.url")
+	if url == "" {
+		want.User = cmp.Or(options["unsecuredValidatorPrincipalClaimName"], want.User)
+		return unsignedTokens(want), nil
+	}
+	client, err := httpClient(options)
+	if err != nil {
+		return nil, err
+	}
+	return signedTokens(newKeySet(url, s.Duration("sasl.oauthbearer.jwks.endpoint.refresh.ms"), client), want), nil
+}
 
 // signatures are the algorithms by which tokens may be signed: none with a secret that both ends
 // know, and not "none".
@@ -33,9 +52,9 @@ var signatures = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// SignedTokens returns a check of JSON Web Tokens that are signed with one of keys.
-func SignedTokens(keys *KeySet, want Claims) TokenCheck {
-	return func(ctx context.Context, text string) (*Identity, error) {
+// signedTokens returns a check of JSON Web Tokens that are signed with one of keys.
+func signedTokens(keys *keySet, want expectation) sasl.TokenCheck {
+	return func(ctx context.Context, text string) (*sasl.Identity, error) {
 		token, err := jwt.ParseSigned(text, signatures)
 		if err != nil {
 			return nil, err
@@ -55,9 +74,9 @@ func SignedTokens(keys *KeySet, want Claims) TokenCheck {
 	}
 }
 
-// ExpiryOf returns when a signed token says that it ends, without checking anything; zero if it is
+// expiryOf returns when a signed token says that it ends, without checking anything; zero if it is
 // none or does not say.
-func ExpiryOf(text string) time.Time {
+func expiryOf(text string) time.Time {
 	var claims jwt.Claims
 	if token, err := jwt.ParseSigned(text, signatures); err != nil || token.UnsafeClaimsWithoutVerification(&claims) != nil {
 		return time.Time{}
@@ -67,7 +86,7 @@ func ExpiryOf(text string) time.Time {
 
 // identity checks the claims of a token, and returns whose it is. issued reports whether it says
 // when it was made.
-func (want Claims) identity(payload []byte) (who *Identity, issued bool, err error) {
+func (want expectation) identity(payload []byte) (who *sasl.Identity, issued bool, err error) {
 	var claims jwt.Claims
 	var all map[string]any
 	if err := errors.Join(json.Unmarshal(payload, &claims), json.Unmarshal(payload, &all)); err != nil {
@@ -83,19 +102,19 @@ func (want Claims) identity(payload []byte) (who *Identity, issued bool, err err
 	if user == "" {
 		return nil, false, fmt.Errorf("it names no user (%s)", want.User)
 	}
-	who = &Identity{User: user, Expires: claims.Expiry.Time()}
+	who = &sasl.Identity{User: user, Expires: claims.Expiry.Time()}
 	if want.Groups != "" {
 		if who.Groups, err = auth.GroupsOf(all, want.Groups); err != nil {
-			return nil, false, fmt.Errorf("%w: %w", ErrUnknownGroups, err)
+			return nil, false, fmt.Errorf("%w: %w", oidc.ErrUnknownGroups, err)
 		}
 	}
 	return who, claims.IssuedAt != nil, nil
 }
 
-// UnsignedTokens returns a check of tokens that anybody can make. It is what Kafka does with
+// unsignedTokens returns a check of tokens that anybody can make. It is what Kafka does with
 // OAUTHBEARER if nothing else is configured, and good for trials only.
-func UnsignedTokens(want Claims) TokenCheck {
-	return func(_ context.Context, text string) (*Identity, error) {
+func unsignedTokens(want expectation) sasl.TokenCheck {
+	return func(_ context.Context, text string) (*sasl.Identity, error) {
 		token, err := parseUnsigned(text)
 		if err != nil {
 			return nil, err

@@ -1,4 +1,4 @@
-package sasl
+package token
 
 import (
 	"os"
@@ -12,7 +12,7 @@ func TestKeySetFileWithByteOrderMark(t *testing.T) {
 	if err := os.WriteFile(path, []byte("\ufeff{\"keys\":[]}\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := NewKeySet("file://"+path, time.Hour, nil).read(t.Context()); string(got) != `{"keys":[]}` {
+	if got, err := newKeySet("file://"+path, time.Hour, nil).read(t.Context()); string(got) != `{"keys":[]}` {
 		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -1,4 +1,4 @@
-package sasl
+package token
 
 import (
 	"encoding/json"

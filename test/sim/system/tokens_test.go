@@ -1,0 +1,10 @@
+//go:build slow
+
+package system
+
+import (
+	"ottla/internal/auth/oidc"
+	"ottla/internal/auth/oidc/token"
+)
+
+func init() { oidc.Register(token.Library{}) }
