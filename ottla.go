@@ -1,6 +1,6 @@
 // Package ottla is an event-streaming broker that speaks Apache Kafka's protocol and keeps
-// Kafka's files. [Start] is the only way to start a node, for `ottla serve` and for Go programs
-// and tests that embed one.
+// Kafka's files. [Start] starts a node, for `ottla serve` and for Go programs that embed one.
+// Package ottlatest starts a cluster for a test.
 //
 // ARCHITECTURE.md shows what runs inside, and in which order to read it.
 package ottla

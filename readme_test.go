@@ -130,16 +130,19 @@ func runPage(t *testing.T, path string) string {
 	return got
 }
 
-// checkExample checks that a block of Go is part of Example, which go test runs.
+// checkExample checks that a block of Go is part of an example that go test runs.
 func checkExample(t *testing.T, block []string) {
-	b, err := os.ReadFile("example_test.go")
-	if err != nil {
-		t.Fatal(err)
+	files := []string{"example_test.go", "ottlatest/examples/retry_test.go"}
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.ReplaceAll(string(b), "\n\t", "\n"), strings.Join(block, "\n")) {
+			return
+		}
 	}
-	code := strings.ReplaceAll(string(b), "\n\t", "\n")
-	if !strings.Contains(code, strings.Join(block, "\n")) {
-		t.Error("the Go block is not a part of Example in example_test.go")
-	}
+	t.Errorf("the Go block is not a part of one of %v", files)
 }
 
 // TestAPIs holds the table of APIs to the one that the broker has.

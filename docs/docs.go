@@ -18,7 +18,7 @@ type Section struct {
 // Guides lists each of [Pages] once, in the order of the index and of `ottla help`. A page's file
 // name is a help topic, so a released one must stay.
 var Guides = []Section{
-	{"Start", []string{"start/first-steps", "start/three-nodes", "start/go-test"}},
+	{"Start", []string{"start/first-steps", "start/three-nodes", "start/go-test", "start/other-tests"}},
 	{"Install", []string{
 		"howto/service", "howto/container", "howto/compose", "howto/kubernetes",
 		"howto/kubernetes-external", "howto/racks", "howto/zone-traffic", "howto/remote-storage",

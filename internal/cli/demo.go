@@ -50,7 +50,7 @@ func (a *app) runDemo(ctx context.Context, ports demo.Ports) error {
 	defer tuneRuntime()()
 	log := slog.New(slog.DiscardHandler) // it would hide the sentences
 	if a.verbose {
-		log = a.logger()
+		log = a.logger(a.Terminal)
 	}
 	began := time.Now()
 	d, err := demo.Start(ctx, ports, log)

@@ -48,16 +48,28 @@ const apacheStarted = "Kafka Server started: [KafkaServer id=%d] started"
 
 func (a *app) serve() *cobra.Command {
 	var set, formatNew []string
+	var temp bool
+	var nodes int
 	return a.leaf(leaf{
 		use: "serve [server.properties]", short: "Start a broker. Its data is in ./ottla-data by default.",
-		example: "ottla serve\nottla serve server.properties --set log.dirs=/data\nottla serve --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://host:9092",
+		example: "ottla serve\nottla serve server.properties --set log.dirs=/data\nottla serve --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://host:9092\nottla serve --temp --nodes 3",
 		args:    cobra.MaximumNArgs(1), result: Greeting{},
 		flags: func(f *pflag.FlagSet) {
 			f.StringArrayVar(&set, "set", nil, "setting `key=value` that overrides the file and the environment; may be repeated")
 			f.StringArrayVar(&formatNew, "format-new", nil, "a log `directory` whose disk was replaced by an empty one; may be repeated")
 			f.StringArrayVar(&set, "override", nil, "alias of --set, as in kafka-server-start.sh")
+			f.BoolVar(&temp, "temp", false, "a cluster for a test: on free ports, gone with its parent process; prints its addresses as one line of JSON")
+			f.IntVar(&nodes, "nodes", 1, "`number` of nodes, with --temp")
 		},
 		run: func(ctx context.Context, args []string) error {
+			switch {
+			case temp && len(args)+len(formatNew) > 0:
+				return usagef("--temp has its own directories and listeners, and reads no file: give settings with --set")
+			case temp:
+				return a.serveTemp(ctx, nodes, set)
+			case nodes != 1:
+				return usagef("--nodes needs --temp; for a cluster that keeps its data: ottla cluster start")
+			}
 			sources := ottla.Sources{Env: a.Env, Set: set}
 			if len(args) > 0 {
 				sources.File = args[0]
@@ -65,7 +77,7 @@ func (a *app) serve() *cobra.Command {
 			defer tuneRuntime()()
 			_, available := sysinfo.Memory()
 			defer limitRuntime(available)() // for the start, which loads the stored state
-			log := a.logger()
+			log := a.logger(a.Terminal)
 			b, err := ottla.Start(ctx, ottla.Config{Sources: &sources, FormatNew: formatNew, Logger: log})
 			if err != nil && ctx.Err() != nil { // a requested stop is no failure, now as later
 				a.announce(log, "stopped during the start", "cause", err)
@@ -95,11 +107,11 @@ func (a *app) serve() *cobra.Command {
 	})
 }
 
-// logger returns the log of the broker. On a terminal it is text, from WARN on. Elsewhere it is
-// JSON, from INFO on.
-func (a *app) logger() *slog.Logger {
+// logger returns the log of the broker. It is text on a terminal, and JSON elsewhere. It begins
+// at WARN if it is to be quiet, and otherwise at INFO.
+func (a *app) logger(quiet bool) *slog.Logger {
 	level := slog.LevelInfo
-	if a.Terminal {
+	if quiet {
 		level = slog.LevelWarn
 	}
 	if a.verbose {

@@ -61,7 +61,7 @@ func (b bitnami) addSASL(protocols map[string]string) error {
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(accounts)) {
-			users = append(users, fmt.Sprintf("%s=[name=%s,password=%s]", mechanism, quote(name), quote(accounts[name])))
+			users = append(users, fmt.Sprintf("%s=[name=%s,password=%s]", mechanism, Quote(name), Quote(accounts[name])))
 		}
 	}
 	b.fill(initialUsersKey, strings.Join(users, ","), variable)
@@ -103,12 +103,12 @@ func (b bitnami) addModule(prefix, mechanism string, own, clients []account, var
 	}
 	class, options := "scram.ScramLoginModule", ""
 	for _, a := range own {
-		options += fmt.Sprintf(" username=%s password=%s", quote(a.name), quote(a.password))
+		options += fmt.Sprintf(" username=%s password=%s", Quote(a.name), Quote(a.password))
 	}
 	if mechanism == "PLAIN" {
 		class = "plain.PlainLoginModule"
 		for _, a := range slices.Concat(clients, own) {
-			options += fmt.Sprintf(" %s=%s", quote("user_"+a.name), quote(a.password))
+			options += fmt.Sprintf(" %s=%s", Quote("user_"+a.name), Quote(a.password))
 		}
 	}
 	if options != "" {

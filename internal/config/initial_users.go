@@ -144,7 +144,7 @@ func (c *Config) MissingInitialUsers() (problems []string) {
 	return problems
 }
 
-// quote returns text as a quoted value of a JAAS option, or of a field of an initial user.
-func quote(text string) string {
+// Quote returns text as a quoted value of a JAAS option, or of a field of an initial user.
+func Quote(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`
 }

@@ -60,7 +60,7 @@ func FuzzInitialUsers(f *testing.F) {
 	f.Add(`a"\],b`)
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = parseInitialUsers(text)
-		users, err := parseInitialUsers("SCRAM-SHA-512=[name=a,password=" + quote(text) + "]")
+		users, err := parseInitialUsers("SCRAM-SHA-512=[name=a,password=" + Quote(text) + "]")
 		if text != "" && (err != nil || users[0].Password != text) {
 			t.Errorf("%q: %v, %v", text, users, err)
 		}

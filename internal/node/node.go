@@ -62,6 +62,9 @@ type Options struct {
 	Tables table.NewEngine
 	// Preempt is for simulations, see [replica.Options]; nil otherwise.
 	Preempt func()
+	// Intercept, if set, returns the handler of all requests, given the node's own. It is for tests
+	// that inject faults. The node has not started yet.
+	Intercept func(*Node, transport.Handler) transport.Handler
 	// FormatNew are the log directories that an administrator declares to be new disks. Without
 	// that, an empty directory is formatted only when the node starts for the first time.
 	FormatNew []string
@@ -147,9 +150,13 @@ func newNode(o Options) *Node {
 	})
 	n.local = localapi.New(v, n.authorizer, n.certs, loggers, n.Audit())
 
+	var handler transport.Handler = router{n}
+	if o.Intercept != nil {
+		handler = o.Intercept(n, handler)
+	}
 	connections := network.Options{View: v, Certificates: n.certs, Authenticator: n.authenticator, Listen: o.Listen, Dial: o.Dial}
 	n.listeners = network.NewListeners(network.ListenerOptions{
-		Options: connections, Handler: router{n}, Authorizer: n.authorizer, Quotas: n.quotas, Registerer: o.Registerer, Loggers: loggers,
+		Options: connections, Handler: handler, Authorizer: n.authorizer, Quotas: n.quotas, Registerer: o.Registerer, Loggers: loggers,
 	})
 	n.peers = network.NewPeers(connections, n.listeners)
 	n.tasks.onStop(func() error { n.peers.Close(); return nil })
@@ -194,6 +201,15 @@ func (n *Node) Err() error { return n.tasks.failure() }
 // was appended is made durable and the log directories are marked as cleanly shut. It returns when
 // no goroutine is left, but for those that wait for a disk that does not respond: that is an error.
 func (n *Node) Close() error { return n.stop(n.Err()) }
+
+// Kill ends the node as a crash of its process would: it hands nothing over, and tells no other
+// node. It calls cutOff when nothing is served any more and before any file is closed. There the
+// caller makes Options.FS refuse all changes.
+func (n *Node) Kill(cutOff func()) {
+	n.tasks.onStop(func() error { cutOff(); return nil })
+	disconnect := func() { _ = n.listeners.Server.Close() }
+	_ = n.tasks.stop(disconnect, func() {}) // the errors are those of the disk that is cut off
+}
 
 // stop closes the node, because of a failure or, if that is nil, on request.
 func (n *Node) stop(failure error) error {

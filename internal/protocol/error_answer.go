@@ -98,13 +98,19 @@ func each[T, U any](in []T, answer func(*T) U) []U {
 // fetchErrors also fills the partitions below version 13. From there on, with topic ids, clients
 // look only at the code at the top.
 func fetchErrors(req *kmsg.FetchRequest, code int16) kmsg.Response {
-	resp := kmsg.NewPtrFetchResponse()
 	if req.Version >= 13 {
-		return resp
+		return kmsg.NewPtrFetchResponse()
 	}
+	return FetchErrors(req, code)
+}
+
+// FetchErrors returns a response with an error code at each partition, and none at the top.
+func FetchErrors(req *kmsg.FetchRequest, code int16) kmsg.Response {
+	resp := kmsg.NewPtrFetchResponse()
+	resp.Version = req.Version
 	resp.Topics = each(req.Topics, func(t *kmsg.FetchRequestTopic) kmsg.FetchResponseTopic {
 		rt := kmsg.NewFetchResponseTopic()
-		rt.Topic = t.Topic
+		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		rt.Partitions = each(t.Partitions, func(p *kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
 			rp := kmsg.NewFetchResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p.Partition, code

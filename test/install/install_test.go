@@ -46,9 +46,10 @@ func TestFromGitURL(t *testing.T) {
 		app := filepath.Join(home, "app")
 		newModule(t, app)
 		follow(t, "docs/start/go-test.md", gitURL, app)
-		if got := run(t, app, "go", "test", "-v"); !strings.Contains(got, "--- PASS: Example") {
-			t.Errorf("the example did not run:\n%s", got)
+		if got := run(t, app, "go", "test", "-v", "./..."); strings.Count(got, "--- PASS") != 4 {
+			t.Errorf("not all examples have run:\n%s", got)
 		}
+		t.Run("wrong applications", func(t *testing.T) { breakExamples(t, app) })
 		graph := run(t, app, "go", "mod", "graph")
 		if !strings.Contains(graph, "ottla@v0.0.0") {
 			t.Errorf("the module graph lacks ottla:\n%s", graph)
@@ -61,7 +62,7 @@ func TestFromGitURL(t *testing.T) {
 	})
 }
 
-// newModule creates a user's module in dir. Its one test is the example that the docs show.
+// newModule creates a user's module in dir. Its tests are the examples that the docs show.
 func newModule(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -70,6 +71,33 @@ func newModule(t *testing.T, dir string) {
 	run(t, dir, "go", "mod", "init", "app")
 	if err := os.WriteFile(filepath.Join(dir, "example_test.go"), []byte(read(t, "example_test.go")), 0o644); err != nil {
 		t.Fatal(err)
+	}
+	if err := os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(checkout, "ottlatest", "examples"))); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// breakExamples plants a usual mistake in the application of each example, whose test must fail.
+func breakExamples(t *testing.T, app string) {
+	mistakes := []struct{ file, right, wrong, failure string }{
+		{"retry_test.go", `kgo.DefaultProduceTopic("orders")`, `kgo.DisableIdempotentWrite(), kgo.DefaultProduceTopic("orders")`, "the order was stored 2 times"},
+		{"failover_test.go", "<-time.After(100 * time.Millisecond)", "<-time.After(0); return", `group "billing" has not committed offset 1 of orders-0`},
+		{"poison_test.go", `topic = "dead-letters"`, "break", "1 of the 2 good orders were shipped"},
+	}
+	for _, m := range mistakes {
+		wrong := strings.Replace(read(t, "ottlatest/examples/"+m.file), m.right, m.wrong, 1)
+		wrong = strings.Replace(wrong, "Config{", "Config{Timeout: 10e9, ", 1)
+		if err := os.WriteFile(filepath.Join(app, "examples", m.file), []byte(wrong), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "./examples")
+	cmd.Dir = app
+	out, _ := cmd.CombinedOutput() // it fails
+	for _, m := range mistakes {
+		if !strings.Contains(string(out), m.failure) {
+			t.Errorf("%s does not report %q:\n%s", m.file, m.failure, out)
+		}
 	}
 }
 

@@ -32,7 +32,6 @@ var mayImport = map[string]string{
 	"auth/acl":             "auth",
 	"auth/kerberos":        "auth/sasl config",
 	"auth/kerberos/gssapi": "auth/kerberos auth/sasl config",
-	"auth/sasl":            "auth",
 	"auth/mskiam":          "auth/awsconfig",
 	"auth/oidc":            "auth/sasl config",
 	"auth/oidc/token":      "auth auth/certs auth/oidc auth/sasl config",
@@ -62,7 +61,7 @@ var mayImport = map[string]string{
 	"cli": "observe/history observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs auth/kerberos clientconfig protocol/handshake " +
 		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
-		"tiered admin/tables",
+		"tiered admin/tables tempcluster tempcluster/control",
 	"clientconfig":        "auth/certs auth/kerberos auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables policy protocol protocol/handshake table",
@@ -71,7 +70,7 @@ var mayImport = map[string]string{
 	"config/foreign":      "config",
 	"console":             "audit admin admin/query auth console/pages console/sso observe/health observe/latency schema schema/budget audit/timeline observe/history",
 	"console/pages":       "audit admin admin/deadletters admin/mirrors admin/query admin/rawlog admin/schemas auth observe/health protocol protocol/records record schema schema/budget schema/registry/state schema/serde admin/tables protocol/handshake audit/timeline observe/grouplag observe/history",
-	"console/sso":         "auth auth/oidc config",
+	"console/sso":         "auth auth/oidc/token config",
 	"controller":          "audit/timeline audit auth auth/acl auth/sasl capacity config metadata metadata/initialusers metadata/replay policy protocol protocol/mirroredacl protocol/records protocol/scramkeys quorum replica/state protocol/mirrorscope",
 	"controller/balancer": "controller/balancer/planner metadata protocol",
 	"controller/client":   "auth errcode protocol protocol/records quorum transport",
@@ -160,6 +159,10 @@ var mayImport = map[string]string{
 	"table/upkeep":          "objstore schema/typed table/datafile table/format",
 	"tiered":                "objstore protocol/records record replica/state storage storage/compaction storage/integrity storage/leaderepoch storage/producerstate storage/segment tiered/state",
 	"tiered/state":          "",
+	"tempcluster":           "config coordinator metadata node protocol/records schema schema/registry/state tempcluster/faults transport",
+	"tempcluster/control":   "tempcluster tempcluster/faults",
+	"tempcluster/faults":    "config metadata protocol transport",
+	"ottlatest":             "tempcluster tempcluster/faults",
 	"transport":             "auth auth/sasl observe/latency observe/usage protocol",
 
 	"config/configtest":      "config",

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/sync/singleflight"
 
-	issuer "ottla/internal/auth/oidc"
+	issuer "ottla/internal/auth/oidc/token"
 	"ottla/internal/config"
 )
 

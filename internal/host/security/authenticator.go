@@ -163,4 +163,3 @@ func (a *Authenticator) scramCredential(mechanism string) func(user string) (sas
 		return sasl.ScramCredential{}, false
 	}
 }
-

@@ -100,7 +100,8 @@ func (b *Bootstrap) askClusterID(ctx context.Context) (string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.SetVersion(1)
 	req.EndpointType = 2 // controllers (KIP-919)
-	for asked := false; ; asked = true {
+	pause := sleep.Backoff{Min: minFormationPause, Max: maxFormationPause}
+	for warned := false; ; {
 		var errs []error
 		for _, known := range ConfiguredControllers(b.view.Static) {
 			for _, e := range known.Endpoints {
@@ -114,10 +115,11 @@ func (b *Bootstrap) askClusterID(ctx context.Context) (string, error) {
 				}
 			}
 		}
-		if !asked {
+		if !warned && pause.Last() == maxFormationPause { // not while nodes start together
+			warned = true
 			b.logger.Warn("waiting for a controller to report the cluster id", "error", errors.Join(errs...))
 		}
-		if sleep.For(ctx, formationPause) != nil {
+		if pause.Wait(ctx) != nil {
 			return "", fmt.Errorf("the log directories are empty and no controller has reported the cluster id: %w", errors.Join(errs...))
 		}
 	}

@@ -99,8 +99,9 @@ func votes(voters string, id int32) bool {
 // forFormation is the purpose of the connections between new controllers.
 const forFormation = "formation"
 
-// formationPause is how long a new controller waits before it asks the others again.
-const formationPause = 100 * time.Millisecond
+// How long a new controller waits before it asks the others again. Controllers that start together
+// need a few rounds, each of which takes a write to a disk.
+const minFormationPause, maxFormationPause = time.Millisecond, 100 * time.Millisecond
 
 // formCluster agrees with the other controllers, which must be new as well, on the cluster's id.
 // newID returns the one that this node would propose.
@@ -108,10 +109,11 @@ func (b *Bootstrap) formCluster(ctx context.Context, newID func() string) (strin
 	self := b.tellOthers(founder{propose: b.dirs.Metadata().FirstStartCluster(), isNew: b.declaredNew(b.dirs.Metadata())})
 	b.o.ServeControllers()
 	var awaited string
+	pause := sleep.Backoff{Min: minFormationPause, Max: maxFormationPause}
 	for {
 		others, missing := b.askFounders(ctx)
 		exists := slices.ContainsFunc(others, founder.belongs)
-		if now := strings.Join(missing, ", "); now != awaited && now != "" && !exists {
+		if now := strings.Join(missing, ", "); now != awaited && now != "" && !exists && pause.Last() == maxFormationPause {
 			awaited = now
 			b.logger.Warn("a new cluster forms when all its controllers are there", "waitingFor", now)
 		}
@@ -122,11 +124,12 @@ func (b *Bootstrap) formCluster(ctx context.Context, newID func() string) (strin
 			}
 			if next != self {
 				self = b.tellOthers(next)
+				pause.Reset()
 				continue
 			}
 		}
-		if sleep.For(ctx, formationPause) != nil {
-			return "", fmt.Errorf("the log directories are empty, and a new cluster forms only when all controllers are there; waiting for %s: %w", awaited, ctx.Err())
+		if pause.Wait(ctx) != nil {
+			return "", fmt.Errorf("the log directories are empty, and a new cluster forms only when all controllers are there; waiting for %s: %w", strings.Join(missing, ", "), ctx.Err())
 		}
 	}
 }

@@ -16,25 +16,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla"
+	"ottla/ottlatest"
 	"ottla/test/testenv"
 )
 
 // startBroker starts a broker whose groups go through their states fast, and returns its address.
 func startBroker(t *testing.T) string {
-	b, err := ottla.Start(t.Context(), ottla.Config{Dir: t.TempDir(), Properties: map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.consumer.heartbeat.interval.ms": "100", "group.consumer.min.heartbeat.interval.ms": "100",
-		"group.consumer.assignment.interval.ms": "0",
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return b.Addr()
+	return ottlatest.New(t, ottlatest.Config{Settings: map[string]string{
+		"group.consumer.heartbeat.interval.ms": "100", "group.consumer.min.heartbeat.interval.ms": "100",
+	}}).Addrs()[0]
 }
 
 // TestMain runs the program itself where it has started itself.

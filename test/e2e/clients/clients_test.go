@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla"
+	"ottla/ottlatest"
 	"ottla/test/sample"
 )
 
@@ -33,25 +33,17 @@ var clients = []client{
 // TestClients writes the same records with each library and each codec. Each library then reads
 // what the others wrote.
 func TestClients(t *testing.T) {
-	b, err := ottla.Start(t.Context(), ottla.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := b.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	addr := ottlatest.New(t, ottlatest.Config{}).Addrs()[0]
 	for _, writer := range clients {
 		for _, codec := range sample.Codecs {
 			t.Run(writer.name+"/"+codec, func(t *testing.T) {
 				t.Parallel() // they mostly wait
 				topic := writer.name + "-" + codec
-				createTopic(t, b.Addr(), topic)
-				writer.produce(t, b.Addr(), topic, codec)
+				createTopic(t, addr, topic)
+				writer.produce(t, addr, topic, codec)
 				for _, reader := range clients {
 					for p := range int32(sample.Partitions) {
-						if diff := sample.Diff(p, reader.consume(t, b.Addr(), topic, p)); diff != "" {
+						if diff := sample.Diff(p, reader.consume(t, addr, topic, p)); diff != "" {
 							t.Errorf("%s, partition %d: %s", reader.name, p, diff)
 						}
 					}

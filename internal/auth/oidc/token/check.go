@@ -39,7 +39,7 @@ func (Library) Check(s config.Scope, options map[string]string) (sasl.TokenCheck
 		want.User = cmp.Or(options["unsecuredValidatorPrincipalClaimName"], want.User)
 		return unsignedTokens(want), nil
 	}
-	client, err := httpClient(options)
+	client, err := HTTPClient(options)
 	if err != nil {
 		return nil, err
 	}

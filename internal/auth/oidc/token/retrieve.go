@@ -51,13 +51,13 @@ func newRetriever(s config.Scope, options map[string]string) (retriever, error) 
 	case g.request.ClientID == "" || g.request.ClientSecret == "":
 		return nil, errors.New("the token endpoint needs client credentials: set sasl.oauthbearer.client.credentials.client.id and ….client.secret")
 	}
-	g.client, err = httpClient(options)
+	g.client, err = HTTPClient(options)
 	return g.retrieve, err
 }
 
-// httpClient returns the client with which to ask an issuer for tokens or keys. As in Kafka, the
+// HTTPClient returns the client with which to ask an issuer for tokens or keys. As in Kafka, the
 // ssl.* options of the login module say whom it trusts. It keeps no connection open.
-func httpClient(options map[string]string) (*http.Client, error) {
+func HTTPClient(options map[string]string) (*http.Client, error) {
 	store, err := certs.Load(options)
 	if err != nil {
 		return nil, fmt.Errorf("option of the login module: %w", err)
