@@ -44,9 +44,9 @@ func (p *Planner) countACLs(name string) (n int) {
 	return n
 }
 
-func (p *Planner) setPassword(name, password string) *Plan[[]User] {
+func (p *Planner) setPassword(name, password string, isNew bool) *Plan[[]User] {
 	return &Plan[[]User]{Result: []User{{Name: name, Mechanisms: []string{}}}, Apply: func(ctx context.Context) ([]User, error) {
-		mechanisms, err := p.c.SetPassword(ctx, name, password)
+		mechanisms, err := p.c.setPassword(ctx, name, password, isNew)
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func (p *Planner) CreateUser(name, password string) (*Plan[[]User], error) {
 	case strings.HasPrefix(name, groupPrefix):
 		return nil, invalid("a user cannot be named %s: groups come from the identity provider, and have no password", name)
 	}
-	plan := p.setPassword(name, password)
+	plan := p.setPassword(name, password, true)
 	plan.Action, plan.Effects, plan.Done = "create user "+name, []string{"creates the user " + name}, "created the user "+name
 	plan.Command = quote.Command("ottla user create", "", name)
 	if p.isSuperUser(name) {
@@ -94,7 +94,7 @@ func (p *Planner) Password(name, password string, generated bool) (*Plan[[]User]
 	if _, err := p.existingUser(name); err != nil {
 		return nil, err
 	}
-	plan := p.setPassword(name, password)
+	plan := p.setPassword(name, password, false)
 	plan.Action, plan.Effects, plan.Done = "change the password of "+name, []string{"gives user " + name + " a new password"}, "changed the password of "+name
 	plan.Notes, plan.Command = []string{"clients with the old password cannot connect again"}, quote.Command("ottla user password", "", name)
 	switch own, err := p.own(); {

@@ -8,8 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth/sasl"
+	"ottla/internal/protocol"
 )
 
 // A User is somebody whose password the cluster knows.
@@ -48,17 +50,27 @@ func (c *Cluster) Users(ctx context.Context, names ...string) ([]User, error) {
 // SetPassword gives a user a password, and makes the user if there is none of that name. It returns
 // the mechanisms by which the user can log in with it.
 func (c *Cluster) SetPassword(ctx context.Context, name, password string) (mechanisms []string, err error) {
+	return c.setPassword(ctx, name, password, false)
+}
+
+// setPassword fails with kerr.DuplicateResource if isNew, and another client has created the user.
+func (c *Cluster) setPassword(ctx context.Context, name, password string, isNew bool) (mechanisms []string, err error) {
 	for _, m := range scrams { // a request sets one of them
 		upsert, err := salted(name, password, m)
 		if err != nil {
 			return mechanisms, Failed("set the password of "+name, err, "", "")
 		}
-		answers, err := c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})
-		if err == nil {
-			err = answers.Error()
+		if isNew {
+			protocol.SetNewCredential(&upsert)
+		}
+		req, message := kmsg.NewPtrAlterUserSCRAMCredentialsRequest(), ""
+		req.Upsertions = append(req.Upsertions, upsert)
+		resp, err := req.RequestWith(ctx, c.client)
+		if err == nil && len(resp.Results) > 0 {
+			err, message = kerr.ErrorForCode(resp.Results[0].ErrorCode), deref(resp.Results[0].ErrorMessage)
 		}
 		if err != nil {
-			return mechanisms, Failed(fmt.Sprintf("set the password of %s for %s", name, m), err, answers[name].ErrMessage, "")
+			return mechanisms, Failed(fmt.Sprintf("set the password of %s for %s", name, m), err, message, "")
 		}
 		mechanisms = append(mechanisms, m.String())
 	}
@@ -67,11 +79,11 @@ func (c *Cluster) SetPassword(ctx context.Context, name, password string) (mecha
 
 // salted hashes a password with a salt like those that brokers make up for unknown users. A salt of
 // kadm's looks different, and would tell any stranger that the user exists.
-func salted(user, password string, m kadm.ScramMechanism) (u kadm.UpsertSCRAM, err error) {
+func salted(user, password string, m kadm.ScramMechanism) (u kmsg.AlterUserSCRAMCredentialsRequestUpsertion, err error) {
 	if password == "" {
 		return u, errors.New("the password is empty")
 	}
-	u = kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: sasl.MinIterations}
+	u = kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: user, Mechanism: int8(m), Iterations: sasl.MinIterations}
 	if u.Salt, err = sasl.NewSalt(); err == nil {
 		u.SaltedPassword, err = sasl.SaltPassword(m.String(), password, u.Salt, sasl.MinIterations)
 	}

@@ -1,12 +1,15 @@
 package controller
 
 import (
+	"bytes"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/auth"
 	"ottla/internal/auth/sasl"
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 	"ottla/internal/protocol/records"
 	"ottla/internal/protocol/scramkeys"
 )
@@ -100,7 +103,10 @@ func (t *turn) setScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsert
 	if !restored {
 		c = derived
 	}
+	old := t.image().ScramCredential(metadata.ScramUser{Name: u.Name, Mechanism: u.Mechanism})
 	switch {
+	case protocol.IsNewCredential(u) && old != nil && !bytes.Equal(old.Salt, c.Salt): // a retry has the same salt
+		return refuse(kerr.DuplicateResource, "The user has just been created")
 	case c.Iterations < sasl.MinIterations:
 		return refuse(kerr.UnacceptableCredential, "Too few iterations")
 	case c.Iterations > sasl.MaxIterations:
