@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -49,18 +50,36 @@ func clusterDirFlag(f *pflag.FlagSet, dir *string) {
 	f.StringVar(dir, "dir", defaultClusterDir, "`directory` of the cluster")
 }
 
+// portFlags are the flags of `cluster start` that choose ports.
+var portFlags = map[localcluster.Service]struct{ name, otherwise string }{
+	localcluster.Clients:     {"port", "free ones from 9092 on"},
+	localcluster.Controllers: {"controller-port", "free ones after those for clients"},
+	localcluster.Console:     {"console-port", "free ones from 9644 on"},
+	localcluster.Registry:    {"schema-registry-port", "no registry without --schema-registry"},
+}
+
 func (a *app) clusterStart() *cobra.Command {
+	ports := localcluster.Ports{}
 	var dir string
 	var count int
 	var settings localcluster.Settings
 	return a.leaf(leaf{
 		use: "start", short: "Start a local cluster for development, or start its stopped nodes.",
-		example: "ottla cluster start --nodes 3\nottla cluster start --dir /tmp/c --schema-registry --set num.partitions=6\nexport OTTLA_BOOTSTRAP_SERVER=$(ottla cluster start -q -o name)",
+		example: "ottla cluster start --nodes 3 --port 19092\nottla cluster start --dir /tmp/c --schema-registry --set num.partitions=6\nexport OTTLA_BOOTSTRAP_SERVER=$(ottla cluster start -q -o name)",
 		result:  ClusterStarted{},
 		flags: func(f *pflag.FlagSet) {
 			f.IntVar(&count, "nodes", 0, "how many `nodes` a new cluster has (default 3)")
 			f.StringArrayVar(&settings.Set, "set", nil, "setting `key=value` to write to the server.properties of all nodes; may be repeated")
 			f.BoolVar(&settings.Registry, "schema-registry", false, "give each node a schema registry, on free ports from 8081 on")
+			for service, flag := range portFlags {
+				usage := fmt.Sprintf("`port` of node 1 for %s; each further node has the next (default: %s)", service, flag.otherwise)
+				f.Func(flag.name, usage, func(text string) (err error) {
+					if ports[service], err = strconv.Atoi(text); err != nil {
+						return errors.New("write one number, the port of node 1")
+					}
+					return nil
+				})
+			}
 			clusterDirFlag(f, &dir)
 		},
 		run: func(ctx context.Context, _ []string) error {
@@ -70,7 +89,7 @@ func (a *app) clusterStart() *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			if err := a.startLocal(ctx, c, count, settings); err != nil {
+			if err := a.startLocal(ctx, c, count, ports, settings); err != nil {
 				return err
 			}
 			r := ClusterStarted{Dir: c.Dir, Bootstrap: c.Bootstrap(), Nodes: describeLocal(c), Millis: time.Since(began).Milliseconds()}
@@ -149,16 +168,22 @@ func (a *app) clusterStop() *cobra.Command {
 }
 
 // startLocal creates the cluster if it does not exist, and starts the nodes that do not run.
-func (a *app) startLocal(ctx context.Context, c *localcluster.Cluster, nodes int, settings localcluster.Settings) error {
-	err := c.Prepare(nodes)
+func (a *app) startLocal(ctx context.Context, c *localcluster.Cluster, nodes int, ports localcluster.Ports, settings localcluster.Settings) error {
+	if port, chosen := ports[localcluster.Registry]; chosen {
+		settings.Registry, settings.RegistryPort = true, port
+	}
+	err := c.Prepare(nodes, ports)
 	if err == nil {
 		err = c.Configure(settings)
 	}
+	var port *localcluster.PortError
 	switch {
+	case errors.As(err, &port):
+		return usagef("--%s %d: %s", portFlags[port.Service].name, ports[port.Service], err)
 	case errors.Is(err, localcluster.ErrRunning):
 		return fmt.Errorf("%w; stop them first: ottla cluster stop%s", err, dirArgument(c.Dir))
 	case errors.As(err, new(*localcluster.PerNodeError)):
-		return usagef("--set: %s; edit the server.properties in %s, or use --schema-registry for a registry", err, c.Dir)
+		return usagef("--set: %s; use --port, --console-port or --schema-registry, or edit the server.properties in %s", err, c.Dir)
 	case errors.Is(err, localcluster.ErrNoNodes):
 		return usagef("--nodes %d: %s", nodes, err)
 	case errors.Is(err, localcluster.ErrCommaInPath):

@@ -88,6 +88,12 @@ func (c *Cluster) read(id int32) (*Node, error) {
 		n.Address = cmp.Or(n.Address, l.HostPort())
 	}
 	n.Console, n.Registry = settings.String("ottla.console.listener"), settings.String(registryKey)
+	n.ports = map[Service]int{Clients: portOf(n.Address), Console: portOf(n.Console), Registry: portOf(n.Registry)}
+	for _, l := range settings.Listeners() {
+		if l.Name == settings.ControllerListener() {
+			n.ports[Controllers] = portOf(l.HostPort())
+		}
+	}
 	return n, nil
 }
 

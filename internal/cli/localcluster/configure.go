@@ -3,6 +3,7 @@ package localcluster
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -27,11 +28,13 @@ func (e *PerNodeError) Error() string { return "each node needs its own " + e.Ke
 // Settings are changes to the server.properties of all nodes.
 type Settings struct {
 	Set      []string // each as key=value
-	Registry bool     // a node without a schema registry gets one, on a free port
+	Registry bool     // a node without a schema registry gets one
+	// RegistryPort is the port of that registry on node 1, as in [Ports]; 0 for free ones.
+	RegistryPort int
 }
 
 // Configure writes settings to the files of a prepared cluster. It writes nothing if it returns
-// [ErrRunning], a [*PerNodeError], or an error about an invalid or unknown setting.
+// [ErrRunning], a [*PerNodeError], a [*PortError], or an error about an invalid or unknown setting.
 func (c *Cluster) Configure(s Settings) error {
 	sets, err := c.settingsByNode(s)
 	if err != nil {
@@ -72,19 +75,24 @@ func (c *Cluster) settingsByNode(s Settings) ([][]string, error) {
 		}
 	}
 	sets := slices.Repeat([][]string{s.Set}, len(c.Nodes))
-	if !s.Registry {
+	if !s.Registry || !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.Registry == "" }) {
 		return sets, nil
 	}
-	ports, err := FreePorts(8081, len(c.Nodes))
+	var taken []int // those of a stopped node only look free
+	for _, n := range c.Nodes {
+		taken = slices.AppendSeq(taken, maps.Values(n.ports))
+	}
+	chosen := Ports{}
+	if s.RegistryPort != 0 {
+		chosen[Registry] = s.RegistryPort
+	}
+	ports, err := chosen.assign(len(c.Nodes), taken, Registry)
 	if err != nil {
 		return nil, err
 	}
-	ports = slices.DeleteFunc(ports, func(port int) bool { // that of a stopped node only looks free
-		return slices.ContainsFunc(c.Nodes, func(n *Node) bool { return strings.HasSuffix(n.Registry, fmt.Sprint(":", port)) })
-	})
 	for i, n := range c.Nodes {
 		if n.Registry == "" {
-			sets[i], ports = append([]string{fmt.Sprintf("%s=127.0.0.1:%d", registryKey, ports[0])}, s.Set...), ports[1:]
+			sets[i] = append([]string{fmt.Sprintf("%s=127.0.0.1:%d", registryKey, ports[Registry][i])}, s.Set...)
 		}
 	}
 	return sets, nil

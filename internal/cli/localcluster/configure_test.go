@@ -8,7 +8,7 @@ import (
 
 func TestConfigure(t *testing.T) {
 	c := &Cluster{Dir: t.TempDir()}
-	if err := c.Prepare(2); err != nil {
+	if err := c.Prepare(2, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Configure(Settings{Set: []string{"num.partitions=6"}, Registry: true}); err != nil {

@@ -27,8 +27,9 @@ type Node struct {
 	PID      int    // 0 if it does not run; known after [Cluster.Running] or [Cluster.Start]
 	Started  bool   // by this process
 
-	ready   bool  // it has served clients
-	logFrom int64 // position in its log, in bytes, at which the output of this start begins
+	ports   map[Service]int // 0 for a service that it lacks
+	ready   bool            // it has served clients
+	logFrom int64           // position in its log, in bytes, at which the output of this start begins
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.Dir, name) }

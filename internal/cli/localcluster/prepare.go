@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
-	"ottla/internal/base/errno"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/textfile"
 	"ottla/internal/base/vfs"
@@ -35,28 +32,24 @@ func (e *SizeError) Error() string {
 
 // Prepare writes the configuration of a new cluster with count nodes, unless the cluster exists.
 // A count of 0 accepts any existing cluster, and gives a new one three nodes. Bad input returns
-// [ErrNoNodes], [ErrCommaInPath] or a [*SizeError].
-func (c *Cluster) Prepare(count int) error {
+// [ErrNoNodes], [ErrCommaInPath], a [*SizeError] or a [*PortError].
+func (c *Cluster) Prepare(count int, chosen Ports) error {
 	switch {
 	case count < 0:
 		return ErrNoNodes
 	case len(c.Nodes) > 0 && count != 0 && count != len(c.Nodes):
 		return &SizeError{c.Dir, len(c.Nodes)}
 	case len(c.Nodes) > 0:
-		return nil
+		return chosen.check(c.Nodes)
 	case count == 0:
 		count = 3
 	}
-	clients, err := FreePorts(9092, 2*count)
-	if err != nil {
-		return err
-	}
-	consoles, err := FreePorts(9644, count)
+	ports, err := chosen.assign(count, nil, Clients, Controllers, Console)
 	if err != nil {
 		return err
 	}
 	for i := count - 1; i >= 0; i-- {
-		if err := c.write(i, clients, consoles); err != nil {
+		if err := c.write(i, ports); err != nil {
 			return err
 		}
 	}
@@ -70,10 +63,9 @@ func (c *Cluster) Prepare(count int) error {
 	return nil
 }
 
-// write writes the server.properties of node i+1. The first half of ports is for clients, the other
-// for controllers.
-func (c *Cluster) write(i int, ports, consoles []int) error {
-	count := len(consoles)
+// write writes the server.properties of node i+1.
+func (c *Cluster) write(i int, ports map[Service][]int) error {
+	count := len(ports[Clients])
 	local := func(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 	controllers := 3 // more only make it slower, and with two none may fail
 	if count < 3 {
@@ -81,7 +73,7 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 	}
 	var voters []string
 	for v := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s", v+1, local(ports[count+v])))
+		voters = append(voters, fmt.Sprintf("%d@%s", v+1, local(ports[Controllers][v])))
 	}
 	dir, err := filepath.Abs(filepath.Join(c.Dir, "node-"+strconv.Itoa(i+1)))
 	if err != nil {
@@ -90,14 +82,14 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 	if strings.Contains(dir, ",") {
 		return ErrCommaInPath
 	}
-	roles, listeners := "broker", "PLAINTEXT://"+local(ports[i])
+	roles, listeners := "broker", "PLAINTEXT://"+local(ports[Clients][i])
 	if i < controllers {
-		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+local(ports[count+i])
+		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+local(ports[Controllers][i])
 	}
 	var text bytes.Buffer
 	for _, kv := range [][2]string{
 		{"node.id", strconv.Itoa(i + 1)}, {"process.roles", roles}, {"listeners", listeners}, {"controller.listener.names", "CONTROLLER"},
-		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(consoles[i])},
+		{"controller.quorum.voters", strings.Join(voters, ",")}, {"log.dirs", filepath.Join(dir, "data")}, {"ottla.console.listener", local(ports[Console][i])},
 	} {
 		fmt.Fprintln(&text, textfile.FormatProperty(kv[0], kv[1]))
 	}
@@ -105,26 +97,4 @@ func (c *Cluster) write(i int, ports, consoles []int) error {
 		return err
 	}
 	return vfs.WriteFileAtomic(vfs.OS, filepath.Join(dir, "server.properties"), text.Bytes())
-}
-
-// FreePorts returns the first count unused loopback ports at or above from. It does not reserve
-// them.
-func FreePorts(from, count int) (ports []int, err error) {
-	var taken []net.Listener // until all are found
-	defer func() {
-		for _, l := range taken {
-			_ = l.Close() // nobody has connected
-		}
-	}()
-	for port := from; len(ports) < count; port++ {
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-		if errno.Is(err, syscall.EADDRINUSE) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		taken, ports = append(taken, l), append(ports, port)
-	}
-	return ports, nil
 }

@@ -12,7 +12,7 @@ func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	written := &Cluster{Dir: dir}
 	for i := range 2 {
-		if err := written.write(i, []int{1001, 1002, 1003, 1004}, []int{2001, 2002}); err != nil {
+		if err := written.write(i, map[Service][]int{Clients: {1001, 1002}, Controllers: {1003, 1004}, Console: {2001, 2002}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -28,14 +28,14 @@ func TestReopen(t *testing.T) {
 		t.Errorf("the second node is %+v", n)
 	}
 	for _, count := range []int{0, 2} {
-		if err := c.Prepare(count); err != nil || len(c.Nodes) != 2 {
+		if err := c.Prepare(count, nil); err != nil || len(c.Nodes) != 2 {
 			t.Errorf("Prepare(%d): %d nodes, %v", count, len(c.Nodes), err)
 		}
 	}
-	if size := new(SizeError); !errors.As(c.Prepare(3), &size) || size.Nodes != 2 {
+	if size := new(SizeError); !errors.As(c.Prepare(3, nil), &size) || size.Nodes != 2 {
 		t.Errorf("Prepare(3): %+v", size)
 	}
-	if err := c.Prepare(-1); !errors.Is(err, ErrNoNodes) {
+	if err := c.Prepare(-1, nil); !errors.Is(err, ErrNoNodes) {
 		t.Errorf("Prepare(-1): %v", err)
 	}
 	if second, err := Open(dir, false); err == nil {
@@ -46,7 +46,7 @@ func TestReopen(t *testing.T) {
 
 func TestCommaInPath(t *testing.T) {
 	c := &Cluster{Dir: filepath.Join(t.TempDir(), "a,b")}
-	if err := c.write(0, []int{1001, 1002}, []int{2001}); !errors.Is(err, ErrCommaInPath) {
+	if err := c.write(0, map[Service][]int{Clients: {1001}, Controllers: {1002}, Console: {2001}}); !errors.Is(err, ErrCommaInPath) {
 		t.Errorf("got %v", err)
 	}
 }
