@@ -17,6 +17,7 @@ import (
 	"ottla"
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/sysinfo"
+	"ottla/internal/cli/initial"
 )
 
 // A Greeting is what `serve` says when it is ready.
@@ -62,6 +63,7 @@ func (a *app) serve() *cobra.Command {
 			f.IntVar(&nodes, "nodes", 1, "`number` of nodes, with --temp")
 		},
 		run: func(ctx context.Context, args []string) error {
+			ctx = initial.Context(ctx, a.Env, ottla.Version)
 			switch {
 			case temp && len(args)+len(formatNew) > 0:
 				return usagef("--temp has its own directories and listeners, and reads no file: give settings with --set")

@@ -19,7 +19,7 @@ var debeziumEnv = []struct {
 	{"HOST_NAME", []string{"listeners"}, "set KAFKA_LISTENERS"},
 	{"ADVERTISED_HOST_NAME", []string{"advertised.listeners"}, "set KAFKA_ADVERTISED_LISTENERS"},
 	{"ADVERTISED_PORT", []string{"advertised.listeners"}, "set KAFKA_ADVERTISED_LISTENERS"},
-	{"CREATE_TOPICS", nil, "create the topics with ottla apply"},
+	{"CREATE_TOPICS", []string{InitialTopicsKey}, "rename it to KAFKA_CREATE_TOPICS"},
 }
 
 // warnOfDebezium names the variables of Debezium's image that an environment for Kafka relies on.

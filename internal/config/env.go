@@ -46,6 +46,9 @@ func readEnv(env []string) []envSetting {
 		switch {
 		case name == "CLUSTER_ID":
 			cluster = text
+		case name == createTopicsVariable:
+			kafka = append(kafka, envSetting{name, InitialTopicsKey, withCommas(text, variables(env)[separatorVariable])})
+		case name == separatorVariable:
 		case slices.Contains(imageEnv, name), slices.Contains(clientEnv, name), serviceEnv.MatchString(name), bitnamiEnv.MatchString(name):
 		case strings.HasPrefix(name, bitnamiPrefix):
 			cfg = append(cfg, envSetting{name, bitnamiKey(name[len(bitnamiPrefix):]), text})

@@ -188,6 +188,10 @@ var ottlaKeys = []Key{
 	{Name: "ottla.shutdown.linger.ms", Type: Int, Default: to("0"), Rule: atLeast(0), State: Honoured,
 		Doc: "Time for which a broker keeps directing clients to the new leaders after its controlled shutdown, in milliseconds. Set it to " +
 			"some seconds if connections to a stopped broker hang instead of being refused, as on Kubernetes."},
+	{Name: InitialDirKey, Type: String, Default: to(""), State: Honoured,
+		Doc: "Directory with files of ottla apply. At each start, before it reports ready, a broker adds the resources that the cluster lacks. It changes and deletes none."},
+	{Name: InitialTopicsKey, Type: String, Default: to(""), Rule: initialTopicList{}, State: Honoured,
+		Doc: "Topics that a broker creates at each start, before it reports ready, unless they exist. KAFKA_CREATE_TOPICS sets it too."},
 	{Name: initialUsersKey, Type: Password, Rule: initialUserList{}, State: Honoured,
 		Doc: "SCRAM users with which a new cluster begins, each written as for kafka-storage format --add-scram. Set the same on every controller. " +
 			"It has no effect once the cluster has a SCRAM user or a topic."},

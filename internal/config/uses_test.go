@@ -54,7 +54,7 @@ func TestKeysInUseAreSaidToBe(t *testing.T) {
 var readHere = []string{
 	"advertised.listeners", "broker.id", "config.providers", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
 	"inter.broker.listener.name", "internal.segment.bytes", "listener.security.protocol.map", "listeners", "log.dir", "log.dirs",
-	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, "process.roles",
+	"max.connections.per.ip.overrides", "metadata.log.dir", "node.id", "ottla.remote.url", initialUsersKey, InitialTopicsKey, "process.roles",
 	"remote.log.delete.on.disable", "remote.log.storage.manager.impl.prefix",
 	"sasl.jaas.config", "sasl.kerberos.service.name", kerberosRulesKey, "sasl.oauthbearer.allow.unverified.audience", "sasl.oauthbearer.allow.unverified.issuer",
 	"ottla.console.trusted.proxies", acceptedRisks,

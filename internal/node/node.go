@@ -100,6 +100,7 @@ type Node struct {
 	controller    *server.Server // nil on a node that is no controller
 
 	// The steps of the start set the rest.
+	initial     initialResources
 	metadata    *metadataLog
 	controllers *client.Client
 	contact     *client.Contact

@@ -19,6 +19,7 @@ import (
 // what it begins.
 func (n *Node) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
+		n.loadInitial,
 		n.loadCertificates,
 		func(context.Context) error { return kerberos.Check(n.view.Static) },
 		n.checkControllerReleases,
@@ -109,6 +110,7 @@ func (n *Node) reportStatus(context.Context) error {
 	o := status.Options{
 		View: n.view, Dirs: n.dirs, Quorum: n.metadata.Quorum, Contact: n.contact, Certificates: n.certs,
 		Authenticator: n.authenticator, Authorizer: n.authorizer, Controller: n.controller, Audit: n.trail, Events: n.events, Failure: n.Err,
+		Initial: n.initial.health,
 	}
 	if n.view.Static.IsBroker() {
 		n.broker = newBrokerRole(n)
@@ -156,6 +158,9 @@ func (n *Node) serve(ctx context.Context) error {
 	}
 	if n.broker != nil {
 		n.broker.serve(ctx)
+	}
+	if err := n.addInitial(ctx); err != nil {
+		return err
 	}
 	n.took = time.Since(n.view.Began)
 	// On a first start, package bootstrap has warned.

@@ -59,12 +59,13 @@ var mayImport = map[string]string{
 	"broker/topicconfig": "config metadata protocol/records record replica schema storage",
 	"capacity":           "config",
 	"cli": "observe/history observe/grouplag audit/timeline audit admin admin/backup admin/deadletters admin/debugbundle admin/declare admin/loadtest admin/mirrors admin/query admin/rawlog admin/restore admin/schemas admin/topiccopy auth auth/acl auth/certs auth/kerberos clientconfig protocol/handshake " +
-		"cli/colocate cli/demo cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
+		"cli/colocate cli/demo cli/initial cli/localcluster cli/recordfile config deploy/helm docs metadata node/bootstrap " +
 		"objstore observe/alerts observe/health observe/checklist ottla policy protocol protocol/records record schema/serde storage " +
 		"tiered admin/tables tempcluster tempcluster/control",
 	"clientconfig":        "auth/certs auth/kerberos auth/oidc auth/sasl config protocol/handshake",
 	"cli/colocate":        "observe/latency",
 	"cli/demo":            "admin admin/schemas observe/health ottla admin/tables policy protocol protocol/handshake table",
+	"cli/initial":         "admin admin/declare config node",
 	"cli/localcluster":    "config",
 	"cmd/ottla":           "cli objstore objstore/azure table table/writer",
 	"config/foreign":      "config",

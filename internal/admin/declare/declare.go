@@ -1,7 +1,7 @@
 // Package declare keeps a cluster's topics, settings, schemas, ACLs, quotas, mirrors and users as
 // YAML files declare them. [Export] writes such a file. [Load] reads files, [NewPlan] compares them
-// with a cluster, and [Plan.Apply] makes the changes. docs/reference/declared-files.md has the
-// format.
+// with a cluster, and [Plan.Apply] makes the changes. An [Adder] makes only those that add
+// something. docs/reference/declared-files.md has the format.
 //
 // Each kind of resource is a [section] with a file of its own, and one row of [kinds]. Read
 // quotas.go for a short one, then plan.go.

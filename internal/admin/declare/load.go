@@ -37,7 +37,7 @@ type Files struct {
 // "-" is stdin. It returns the errors of all files, joined. Files that declare nothing at all are
 // an error too.
 func Load(paths []string, stdin io.Reader) (*Files, error) {
-	f := &Files{sections: map[string]section{}}
+	f := &Files{}
 	var errs []error
 	for _, name := range paths {
 		if name != "-" {
@@ -205,6 +205,9 @@ func (f *Files) readDocument(v value) {
 
 // section returns the section of a kind, which from then on is declared.
 func (f *Files) section(key string) section {
+	if f.sections == nil {
+		f.sections = map[string]section{}
+	}
 	if f.sections[key] == nil {
 		f.sections[key] = kinds[slices.Index(Kinds(), key)].new()
 	}

@@ -79,7 +79,9 @@ func (s *namedSettings) plan(ctx context.Context, p *planner) error {
 	for _, name := range sortedKeys(s.declared) {
 		d, exists := actual[name]
 		if !exists && s.kind == kmsg.ConfigResourceTypeBroker {
-			errs = append(errs, s.at[name].errorf("broker %q is not running, so its settings cannot be compared (see: ottla broker list)", name))
+			if !p.onlyAdds() { // the broker adds them when it starts
+				errs = append(errs, s.at[name].errorf("broker %q is not running, so its settings cannot be compared (see: ottla broker list)", name))
+			}
 			continue
 		}
 		d.Resource = admin.Resource{Kind: s.kind, Name: name}

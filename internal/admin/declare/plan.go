@@ -30,6 +30,8 @@ type Options struct {
 	User string
 	// Reassign says how replicas move when a replication factor changes. NoWait must be false.
 	Reassign admin.ReassignOptions
+
+	adder *Adder // for which the plan is; nil if it may change what exists
 }
 
 // A Step is one change of a resource.
@@ -49,6 +51,7 @@ type Step struct {
 	// order in which the steps run.
 	plan func(ctx context.Context, s *Step)
 
+	extends       bool   // an update that only adds values or versions, and replaces none
 	relaxesPolicy bool   // it may allow later steps that a topic policy refuses now
 	endangers     bool   // its settings make data less safe, whether or not there are records yet
 	asks          bool   // it needs a confirmation
@@ -171,6 +174,9 @@ func (p *planner) validate(ctx context.Context) error {
 		}
 		p.Basis.RestOn("the cluster has changed", s.Action, s.Resource, s.Details, s.digest, s.asks)
 		err := s.run(ctx, true)
+		if p.onlyAdds() && MayPass(err) { // it holds up no other step
+			continue
+		}
 		if errors.Is(err, kerr.PolicyViolation) && p.Steps[0].relaxesPolicy {
 			p.notef("not validated, since the files relax a policy first: %s", err)
 			continue
@@ -201,6 +207,9 @@ func changesDeadLetterPrefix(s Step) bool {
 func (p *planner) add(s Step) {
 	if s.deletions > 0 && !p.opts.Prune {
 		p.Undeclared += s.deletions
+		return
+	}
+	if p.onlyAdds() && !p.admits(s) {
 		return
 	}
 	p.Steps = append(p.Steps, s)

@@ -82,10 +82,10 @@ func (s policies) plan(ctx context.Context, p *planner) error {
 // an export with topics that are older than their policy can be applied to a new cluster.
 func (p *planner) planRules(actual, declared policy.Rules, relaxing bool) {
 	var set policy.Rules
-	step := Step{Action: Create, relaxesPolicy: relaxing}
+	step := Step{Action: Create, relaxesPolicy: relaxing, extends: p.onlyAdds()}
 	for _, r := range declared {
 		old, exists := findRule(actual, r.Key())
-		if old.Allowed == r.Allowed || actual.RelaxedBy(r) != relaxing {
+		if old.Allowed == r.Allowed || actual.RelaxedBy(r) != relaxing || exists && p.onlyAdds() {
 			continue
 		}
 		from := notSet

@@ -115,7 +115,9 @@ func (s quotas) plan(ctx context.Context, p *planner) error {
 		s[meant] = declared[e]
 	}
 	for _, e := range s.sorted() {
-		differing := slices.DeleteFunc(sortedKeys(s[e].limits), func(key string) bool { return s[e].shown(key) == actual[e].shown(key) })
+		differing := slices.DeleteFunc(sortedKeys(s[e].limits), func(key string) bool {
+			return s[e].shown(key) == actual[e].shown(key) || p.onlyAdds() && actual[e].shown(key) != notSet
+		})
 		p.planQuota(e, actual[e], s[e], differing)
 	}
 	undeclared := 0
@@ -137,7 +139,7 @@ func (p *planner) planQuota(e entity, actual, declared quota, keys []string) {
 	if len(keys) == 0 {
 		return
 	}
-	s := Step{Action: Update, Resource: e.String()}
+	s := Step{Action: Update, Resource: e.String(), extends: p.onlyAdds()}
 	if actual.limits == nil {
 		s.Action = Create
 	} else if declared.limits == nil {

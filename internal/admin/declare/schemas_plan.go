@@ -85,7 +85,9 @@ func (p *schemaPlanner) planLevel(name string) error {
 		before = notSet
 	}
 	switch {
+	case own && p.onlyAdds():
 	case level != "" && level != config.Level:
+		s.extends = !own
 		s.Details = []string{changed("compatibility", before, level)}
 		s.run = unvalidated(func(ctx context.Context) error { return p.registry.SetConfig(ctx, name, schemas.Config{Level: level}) })
 		p.add(s)
@@ -157,7 +159,7 @@ func (p *schemaPlanner) planContent(name string, c schemas.Content) (int32, erro
 const versionProperty = "confluent:version"
 
 func (p *schemaPlanner) planRegistration(name string, c schemas.Content) (int32, error) {
-	s := Step{Action: Update, Resource: "subject " + name}
+	s := Step{Action: Update, Resource: "subject " + name, extends: true}
 	isNew := len(p.live[name]) == 0
 	if isNew {
 		s.Action = Create
@@ -165,6 +167,9 @@ func (p *schemaPlanner) planRegistration(name string, c schemas.Content) (int32,
 	number, err := p.model.Register(name, c)
 	// An export may have a history that today's level refuses. A new subject has no readers yet.
 	unchecked, level := isNew && schemas.IsIncompatible(err), p.model.Level(name)
+	if unchecked && p.onlyAdds() { // of two that lift the level at once, one would restore NONE
+		return 0, fmt.Errorf("%w; register this history with ottla apply", err)
+	}
 	if unchecked {
 		err = p.model.SetConfig(name, schemas.Config{Level: "NONE"})
 		if err == nil {

@@ -139,7 +139,10 @@ func (d described) export() *yaml.Node {
 // planSettings adds the steps for the settings of one resource: one that sets the declared values,
 // and one that prunes the others.
 func (p *planner) planSettings(ctx context.Context, actual described, declared settings) error {
-	declared = p.translateFor(actual, declared)
+	declared, extends := p.translateFor(actual, declared), false
+	if p.onlyAdds() {
+		declared, extends = addable(actual, declared)
+	}
 	set, details, err := p.differingSettings(actual, declared)
 	if err != nil {
 		return err
@@ -148,7 +151,7 @@ func (p *planner) planSettings(ctx context.Context, actual described, declared s
 		return planned(func(ctx context.Context) (*admin.Plan[[]admin.Change], error) { return p.changes.Settings(ctx, e) })
 	}
 	if e := (admin.Edit{Resource: actual.Resource, Set: set}); len(set) > 0 {
-		p.add(Step{Action: Update, Resource: actual.String(), Details: details, scope: scopeOf(actual.Resource), endangers: p.changes.Endangers(ctx, e), plan: alter(e)})
+		p.add(Step{Action: Update, Resource: actual.String(), Details: details, extends: extends, scope: scopeOf(actual.Resource), endangers: p.changes.Endangers(ctx, e), plan: alter(e)})
 	}
 	drop := slices.DeleteFunc(actual.ownKeys(), func(key string) bool {
 		_, wanted := declared[key]

@@ -191,7 +191,7 @@ func (t topic) planLayout(p *planner, e existingTopic) error {
 		p.add(t.replication(p, e))
 	}
 	switch have := len(e.Partitions); {
-	case t.partitions > have:
+	case t.partitions > have, t.partitions > 0 && t.partitions < have && p.onlyAdds(): // which only notes it
 		p.add(Step{
 			Action: Update, Resource: "topic " + e.Topic, Details: []string{changed("partitions", have, t.partitions)},
 			plan: planned(func(ctx context.Context) (*admin.Plan[admin.PartitionsAdded], error) {

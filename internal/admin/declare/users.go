@@ -121,6 +121,9 @@ func (s users) plan(ctx context.Context, p *planner) error {
 }
 
 func (p *planner) planUser(ctx context.Context, name string, u user, exists bool) error {
+	if exists && p.onlyAdds() { // trying an outdated password would count as a failed authentication
+		return nil
+	}
 	password, err := p.password(name, u)
 	switch {
 	case err != nil, password == "" && exists:

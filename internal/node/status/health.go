@@ -53,6 +53,8 @@ type Options struct {
 	Services  *broker.Services
 	// Failure returns why the node cannot continue, or nil.
 	Failure func() error
+	// Initial returns how far the broker is with its initial resources.
+	Initial func() health.Initial
 }
 
 // A source is what the reporter and the collectors read.
@@ -143,6 +145,7 @@ func (r *Reporter) facts() health.Facts {
 	f.Stalled = r.stalledDuties(f.State == lifecycle.StateRunning.String())
 	if f.State == lifecycle.StateRunning.String() { // before, there may be no replicas
 		f.Behind, f.Unreached, f.Sickness = r.behind(img), r.Reach.Err(), r.sickness()
+		f.Initial = r.o.Initial()
 		f.Mirrors = r.mirrors()
 		f.MirrorNotes = r.Mirrors.Notes("")
 		f.Corrupt, f.ElectedIncomplete = r.integrity()

@@ -174,6 +174,7 @@ type Facts struct {
 	Settings  FaultySettings
 	// Refused are the topics that clients of this node's broker have asked for in vain.
 	Refused []RefusedTopic
+	Initial Initial
 	// Behind: replicas of this node's broker have not been in sync since it started.
 	Behind bool
 	// Unreached is why no other broker is known to reach this node's broker; nil if one has.
@@ -264,7 +265,7 @@ const NobodyLeads = "No active controller answers"
 // Problems lists what is wrong by what a node knows, the worst first. Where Since is zero, it is
 // left to a [Diary].
 func Problems(f Facts) []Problem {
-	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofRefusedTopics(), f.ofMirrors(), f.ofTables(), f.Holds.problems(f.Node), f.Sickness.problems(f.Node))
+	problems := slices.Concat(f.ofNode(), f.ofMemory(), f.ofCorruptRanges(), f.ofCluster(), f.ofDuties(), f.ofRefusedTopics(), f.Initial.problems(f.Node), f.ofMirrors(), f.ofTables(), f.Holds.problems(f.Node), f.Sickness.problems(f.Node))
 	slices.SortStableFunc(problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(slices.Index(Kinds, a.Kind), slices.Index(Kinds, b.Kind)))
 	})
