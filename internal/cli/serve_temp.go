@@ -56,7 +56,7 @@ func (a *app) serveTemp(ctx context.Context, nodes int, set []string) (err error
 	if err != nil {
 		return fmt.Errorf("listen for faults: %w", err)
 	}
-	server := &http.Server{Handler: control.Handler(c), ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Handler: control.Handler(c), ReadHeaderTimeout: time.Minute, BaseContext: func(net.Listener) context.Context { return ctx }}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
 	defer server.Close()
