@@ -28,9 +28,10 @@ const (
 )
 
 // IsDenseFrom reports whether each offset from this one on is that of a readable record, provided
-// that all of them were appended since the log was opened. It does no I/O.
+// that all of them were appended since the log was opened. It does no I/O. Remote segments
+// are compacted without a mark in this log, so it vouches only for local ones.
 func (l *Log) IsDenseFrom(offset int64) bool {
-	return offset >= l.producers.txnEnd.Load() && offset >= l.Compaction().Marks().Compacted
+	return offset >= max(l.producers.txnEnd.Load(), l.Compaction().Marks().Compacted, l.LocalStart())
 }
 
 // Backlog counts the readable records in offsets [from, to), by the headers of their batches. Of a
