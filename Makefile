@@ -228,6 +228,10 @@ bench-query: build ## searches in 3 million records beside kcat with jq or grep,
 bench-http: build ## records by HTTP beside Kafka's protocol and ottla produce; some minutes. QUICK=1 only checks that it works
 	go run ./test/bench/http $(if $(QUICK),-quick)
 
+.PHONY: bench-embedded
+bench-embedded: ## ottlatest beside kfake: modules, the time to rebuild a test, and the time that it runs; two minutes
+	test/bench/embedded/run.sh
+
 .PHONY: bench-zones
 bench-zones: build ## the bytes that cross zones for each byte written, with and without rack-aware clients and zstd; under a minute
 	go run ./test/bench/zones

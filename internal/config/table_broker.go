@@ -257,7 +257,7 @@ var brokerKeys = []Key{
 		Doc: "Threads that read and write sockets."},
 	{Name: "num.partitions", Type: Int, Default: to("1"), Rule: atLeast(1), State: Honoured,
 		Doc: "Number of partitions of a topic that is created without a partition count."},
-	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: to("2"), Rule: atLeast(1), Mode: ClusterWide, State: Different, Why: "logs are recovered only at the start, before dynamic settings are known, so only the static value counts",
+	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: to("2"), Rule: atLeast(1), Mode: ClusterWide, State: Different, Why: "logs are recovered only at the start, before dynamic settings are known, so only the static value counts; if it is not set, a node with more memory takes up to 16",
 		Doc: "Number of logs of one directory that are recovered concurrently."},
 	{Name: "num.replica.alter.log.dirs.threads", Type: Int, Rule: atLeast(1), State: Honoured,
 		Doc: "Number of concurrent copies between log directories; the number of directories when unset."},

@@ -526,11 +526,15 @@ func (d *Dir) close(ctx context.Context, brokerEpoch int64, clean bool) error {
 	return err
 }
 
+// idleDiskThreads is how many logs a start or a stop syncs at a time. No client waits for the disk
+// then, and a file system commits the metadata of concurrent syncs in one write.
+const idleDiskThreads = 32
+
 // closeLogs closes all logs and checkpoints where they ended.
 func (d *Dir) closeLogs(ctx context.Context) error {
 	logs := d.Logs()
 	errs := make([]error, len(logs))
-	concurrently(d.o.FlushThreads, len(logs), func(i int) {
+	concurrently(idleDiskThreads, len(logs), func(i int) {
 		if ctx.Err() == nil {
 			errs[i] = logs[i].Close()
 		}

@@ -22,7 +22,7 @@ import (
 func (d *Dir) saveEvidence(journaled map[topicpartition.ByName]int64) error {
 	logs := d.Logs()
 	errs := make([]error, len(logs))
-	concurrently(d.o.FlushThreads, len(logs), func(i int) {
+	concurrently(idleDiskThreads, len(logs), func(i int) {
 		if err := logs[i].saveEvidence(journaled[logs[i].tp] > 0); !errors.Is(err, ErrClosed) {
 			errs[i] = d.health.judge(err)
 		}

@@ -72,7 +72,7 @@ func (d *Dir) replayJournal(overlook bool) (ends map[topicpartition.ByName]int64
 	}
 	var logs []replayedLog
 	if err == nil {
-		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: d.o.FlushThreads, apply: writeSegment}).run(contents)
+		logs = (&journalReplay{fs: d.fs, dir: d.o.Path, file: file, threads: idleDiskThreads, apply: writeSegment}).run(contents)
 	}
 	_ = file.Close() // it was only read
 	ends, foreign := map[topicpartition.ByName]int64{}, false
@@ -272,7 +272,7 @@ func (d *Dir) markJournaledIncomplete(cause string) (found bool, err error) {
 		return false, fmt.Errorf("list log directory: %w", err)
 	}
 	errs, bound := make([]error, len(entries)), make([]bool, len(entries))
-	concurrently(d.o.FlushThreads, len(entries), func(i int) {
+	concurrently(idleDiskThreads, len(entries), func(i int) {
 		if _, ok := parsePartitionDir(entries[i].Name()); !ok || !entries[i].IsDir() {
 			return
 		}

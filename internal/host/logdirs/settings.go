@@ -10,11 +10,22 @@ import (
 	"ottla/internal/storage"
 )
 
+// recoveryThreads returns how many logs of a directory are recovered at a time. Recovery mostly
+// waits for the disk, so many threads help. But each may hold the largest batch.
+func (s *Set) recoveryThreads() int {
+	const key, most, bytesPerThread = "num.recovery.threads.per.data.dir", 16, 128 << 20
+	threads := s.view.Static.Int(key)
+	if s.view.Static.IsSet(key) {
+		return threads
+	}
+	return max(threads, min(most, int(s.view.MemoryLimit()/bytesPerThread)/len(s.Paths())))
+}
+
 // dirOptions returns the options of the directory at path.
 func (s *Set) dirOptions(path string) storage.DirOptions {
 	c := s.view.Static
 	return storage.DirOptions{
-		FS: s.Files(path), Segments: s.Segments, Path: path, NodeID: s.view.NodeID, RecoveryThreads: c.Int("num.recovery.threads.per.data.dir"),
+		FS: s.Files(path), Segments: s.Segments, Path: path, NodeID: s.view.NodeID, RecoveryThreads: s.recoveryThreads(),
 		MaxProducers:  maxProducers(s.view, len(s.Paths())),
 		ScrubRate:     cmp.Or(c.Bytes("ottla.log.scrub.bytes.per.second"), -1),
 		JournalBytes:  c.Bytes("ottla.log.journal.max.bytes"),
