@@ -30,7 +30,7 @@ func TestNextCommand(t *testing.T) {
 // TestLogFields: a field has the same type in every line, however the code that logs it passes it.
 func TestLogFields(t *testing.T) {
 	var out bytes.Buffer
-	log := newApp(IO{Err: &out}).logger()
+	log := newApp(IO{Err: &out}).logger(false)
 	log.Info("m", "took", 1500*time.Millisecond, "error", io.EOF, "id", uuid.Zero, "offset", int64(3))
 	log.Info("m", "took", (1500 * time.Millisecond).String(), "error", io.EOF.Error(), "id", uuid.Zero.String(), "offset", int64(3))
 	first, second, _ := strings.Cut(strings.TrimSpace(out.String()), "\n")
