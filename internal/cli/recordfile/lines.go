@@ -126,11 +126,13 @@ func (l *rawLines) Errorf(format string, args ...any) error {
 type lineParser struct {
 	format string // empty if the line is the value
 	reader *kgo.RecordReader
+	buffer *bufio.Reader // reader would otherwise allocate one for each line
 }
 
 func newLineParser(format string) (p lineParser, err error) {
 	if p.format = format; format != "" {
-		p.reader, err = kgo.NewRecordReader(strings.NewReader(""), format)
+		p.buffer = bufio.NewReader(nil)
+		p.reader, err = kgo.NewRecordReader(p.buffer, format)
 	}
 	return p, err
 }
@@ -140,7 +142,8 @@ func (p lineParser) parse(line []byte) (*kgo.Record, bool) {
 	if p.format == "" {
 		return &kgo.Record{Value: line}, true
 	}
-	p.reader.SetReader(bytes.NewReader(append(line, '\n')))
+	p.buffer.Reset(bytes.NewReader(append(line, '\n')))
+	p.reader.SetReader(p.buffer)
 	r, err := readFormatted(p.reader, p.format)
 	return r, err == nil
 }

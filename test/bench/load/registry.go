@@ -107,8 +107,11 @@ func (r registry) call(ctx context.Context, method, path, body string) (id int, 
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("%s %s: %s: %s (%v)", method, path, resp.Status, text, err)
+	if err != nil {
+		return 0, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return 0, fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, text)
 	}
 	var answer struct {
 		ID int `json:"id"`
