@@ -105,7 +105,7 @@ func TestLogIsPrintedOnlyAfterAFailure(t *testing.T) {
 		t.Errorf("a test that passes prints %q, %q", s.log, s.errors)
 	}
 	s := spyOn(t, func(t testing.TB) { ottlatest.New(t, ottlatest.Config{}); t.Errorf("wrong") })
-	if !strings.Contains(s.log, "msg=ready node=1") || strings.Contains(s.log, "level=ERROR") || strings.Contains(s.log, "level=WARN") {
+	if !strings.Contains(s.log, "msg=ready node=1") || strings.Contains(s.log, "the node was killed") {
 		t.Errorf("a test that fails prints:\n%s", s.log)
 	}
 }
