@@ -2,6 +2,7 @@ package segment
 
 import (
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -130,20 +131,36 @@ func (r loadedRange) cost() int64 { return max(r.n, 32<<10) }
 type loadedRanges struct {
 	mu struct {
 		sync.Mutex
-		ranges       []loadedRange // oldest first
+		ranges       []loadedRange            // oldest first
+		bySegment    map[*Segment][]byteRange // the same ones, in the same order
 		bytes, limit int64
 	}
 }
 
+// takeOldestLocked takes the oldest range off the list. isCurrent is false if some of its bytes
+// were loaded again, because the kernel had evicted them. A reader may be about to send those.
+func (l *loadedRanges) takeOldestLocked() (r loadedRange, isCurrent bool) {
+	r, l.mu.ranges[0] = l.mu.ranges[0], loadedRange{}
+	l.mu.ranges, l.mu.bytes = l.mu.ranges[1:], l.mu.bytes-r.cost()
+	later := l.mu.bySegment[r.pin.s][1:]
+	if l.mu.bySegment[r.pin.s] = later; len(later) == 0 {
+		delete(l.mu.bySegment, r.pin.s)
+	}
+	return r, !slices.ContainsFunc(later, func(o byteRange) bool { return o.from < r.off+r.n && r.off < o.to })
+}
+
 func (l *loadedRanges) add(r loadedRange) {
 	l.mu.Lock()
+	if l.mu.bySegment == nil {
+		l.mu.bySegment = map[*Segment][]byteRange{}
+	}
 	l.mu.ranges, l.mu.bytes = append(l.mu.ranges, r), l.mu.bytes+r.cost()
+	l.mu.bySegment[r.pin.s] = append(l.mu.bySegment[r.pin.s], byteRange{r.off, r.off + r.n})
 	var oldest []loadedRange
 	for l.mu.bytes > l.mu.limit {
-		oldest = append(oldest, l.mu.ranges[0])
-		l.mu.bytes -= l.mu.ranges[0].cost()
-		l.mu.ranges[0] = loadedRange{}
-		l.mu.ranges = l.mu.ranges[1:]
+		if r, isCurrent := l.takeOldestLocked(); isCurrent {
+			oldest = append(oldest, r)
+		}
 	}
 	l.mu.Unlock()
 	for _, r := range oldest {
