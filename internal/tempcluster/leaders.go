@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -131,6 +132,8 @@ func (c *Cluster) offsetsPartition(group string) (int32, error) {
 // createOffsetsTopic has the cluster create it now. Otherwise the first consumer would be told to
 // come back, which takes a client 250 ms.
 func (c *Cluster) createOffsetsTopic(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
 	err := retry(ctx, func() error {
 		err := c.admin.FindGroupCoordinators(ctx, "any").Error()
 		if err != nil && !kerr.IsRetriable(err) {
@@ -139,7 +142,7 @@ func (c *Cluster) createOffsetsTopic(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("create %s: %w", records.GroupTopic, err)
+		return fmt.Errorf("create %s (is offsets.topic.replication.factor above the number of nodes?): %w", records.GroupTopic, err)
 	}
 	return c.awaitImages(ctx, func(img *metadata.Image) bool { return img.TopicByName(records.GroupTopic) != nil })
 }
