@@ -156,7 +156,7 @@ func versionRows() []badInput {
 		frame("api key -1", -1, 0, false),
 		frame("Metadata v99", 3, 99, true),
 		frame("Metadata v-1", 3, -1, false),
-		frame("Produce v2", 0, 2, false),
+		frame("Fetch v3", 1, 3, false),
 		frame("ZK-era LeaderAndIsr", 4, 2, false),
 		frame("ZK-era StopReplica", 5, 1, false),
 		frame("ZK-era UpdateMetadata", 6, 5, false),
