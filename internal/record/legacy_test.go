@@ -126,7 +126,7 @@ func TestConvertMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	_, err := produce().Convert(nil, set)
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; err != nil || got > size/4 {
+	if got := after.TotalAlloc - before.TotalAlloc; err != nil || got >= size { // LZ4 takes two blocks of 4 MiB, unless its pool has them
 		t.Errorf("%d bytes allocated, %v", got, err)
 	}
 	if len(decompressing)+len(decompressingLarge) > 0 {
