@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestBrokerLendsNoKerberosFiles: whoever may create a mirror must not get to use the broker's
+// TestBrokerLendsNoKerberosFiles: the creator of a mirror must not get to use the broker's
 // keytab or ticket cache.
 func TestBrokerLendsNoKerberosFiles(t *testing.T) {
 	const module = "com.sun.security.auth.module.Krb5LoginModule required "

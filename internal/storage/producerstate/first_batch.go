@@ -14,7 +14,7 @@ import (
 //
 // So the state has the set of tracked producer ids. If the log has ever had a batch with such an
 // id, the state knows its producer. An id leaves the set when its producer is forgotten, or
-// when its first batch is refused for good. It is always safe to track fewer ids, and a state whose
+// when its first batch is refused permanently. It is safe to track fewer ids, and a state whose
 // history is in doubt tracks none.
 //
 // Apache Kafka 4.4 accepts any first sequence. KAFKA-15591 refuses one above 0 in a log that has
