@@ -63,7 +63,9 @@ func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, _ erro
 	if l.afterCR {
 		line = bytes.TrimPrefix(data, []byte("\n"))
 	}
-	if end := bytes.IndexAny(line, "\r\n"); end >= 0 {
+	toLF, _, _ := bytes.Cut(line, []byte("\n")) // two searches for a byte are faster than IndexAny
+	if text, _, _ := bytes.Cut(toLF, []byte("\r")); len(text) < len(line) {
+		end := len(text)
 		l.afterCR = line[end] == '\r'
 		return len(data) - len(line) + end + 1, line[:end], nil
 	}

@@ -13,9 +13,17 @@ import (
 	"ottla/internal/base/textfile"
 )
 
-// oneLine matches the formats of records that take one line each. In others, a value may have line
-// feeds, because its size stands before it or its form tells where it ends.
-var oneLine = regexp.MustCompile(`^(%[a-z](\{(hex|base64|base64raw|ascii)\})?|%%|[^%{}\\\n]|\\[tr])+(\\n|\n)$`)
+// The parts of a format.
+const field, literal, lineFeed = `%[a-z](?:\{(?:hex|base64|base64raw|ascii)\})?`, `%%|[^%{}\\\n]|\\[tr]`, `(?:\\n|\n)`
+
+var (
+	// oneLine matches the formats of records that take one line each. In others, a value may have
+	// line feeds, because its size stands before it or its form tells where it ends.
+	oneLine = regexp.MustCompile(`^(?:` + field + `|` + literal + `)+` + lineFeed + `$`)
+	// valueLast matches those among them whose value is the rest of the line. Its group is what
+	// comes before.
+	valueLast = regexp.MustCompile(`^((?:(?:` + field + `|` + literal + `)*(?:` + literal + `))?)%v` + lineFeed + `$`)
+)
 
 // NewLines returns a reader of text with one record a line, which loses only its line ending and a
 // byte order mark. format is that of kgo.NewRecordReader, or empty if the line is the value. A
@@ -122,16 +130,23 @@ func (l *rawLines) Errorf(format string, args ...any) error {
 	return &textfile.Error{Name: l.name, Line: l.number, Cause: fmt.Sprintf(format, args...)}
 }
 
-// A lineParser makes a record of one line.
+// A lineParser makes a record of one line. franz-go looks for the end of a field byte by byte,
+// which takes five times as long as all else that a producer does. So it is not given a value that
+// ends the line.
 type lineParser struct {
-	format string // empty if the line is the value
-	reader *kgo.RecordReader
-	buffer *bufio.Reader // reader would otherwise allocate one for each line
+	format    string
+	valueLast bool
+	reader    *kgo.RecordReader // nil if the line is the value
+	line      *bytes.Reader
+	buffer    *bufio.Reader // of line; reader would otherwise allocate one each time
 }
 
 func newLineParser(format string) (p lineParser, err error) {
-	if p.format = format; format != "" {
-		p.buffer = bufio.NewReader(nil)
+	p = lineParser{format: format, valueLast: format == "", line: new(bytes.Reader), buffer: bufio.NewReader(nil)}
+	if before := valueLast.FindStringSubmatch(format); before != nil {
+		p.valueLast, format = true, before[1]
+	}
+	if format != "" {
 		p.reader, err = kgo.NewRecordReader(p.buffer, format)
 	}
 	return p, err
@@ -139,13 +154,23 @@ func newLineParser(format string) (p lineParser, err error) {
 
 // parse takes a line without its ending, and reports whether it fits the format.
 func (p lineParser) parse(line []byte) (*kgo.Record, bool) {
-	if p.format == "" {
+	if p.reader == nil {
 		return &kgo.Record{Value: line}, true
 	}
-	p.buffer.Reset(bytes.NewReader(append(line, '\n')))
+	p.line.Reset(append(line, '\n'))
+	p.buffer.Reset(p.line)
 	p.reader.SetReader(p.buffer)
-	r, err := readFormatted(p.reader, p.format)
-	return r, err == nil
+	if !p.valueLast {
+		r, err := readFormatted(p.reader, p.format)
+		return r, err == nil
+	}
+	r, err := p.reader.ReadRecord()
+	rest := p.line.Len() + p.buffer.Buffered() - len("\n")
+	if err != nil || rest < 0 { // the line has ended before the value
+		return nil, false
+	}
+	r.Value = line[len(line)-rest:]
+	return r, true
 }
 
 func (p lineParser) mismatch() string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -297,4 +298,24 @@ type lastError struct {
 func (l *lastError) ReadRecord() (r *kgo.Record, _ error) {
 	r, l.err = l.Reader.ReadRecord()
 	return r, l.err
+}
+
+func TestValueAtTheEndOfALineIsReadAsFranzGoReadsIt(t *testing.T) {
+	long := strings.Repeat("x", 10_000)
+	for _, format := range []string{`%v\n`, `%k %v\n`, `%k::%v\n`, `%p\t%k{hex}\t%v\n`, `> %v\n`, `%k%%%v\n`, `%k %%v\n`, "%t,%k,%v\n"} {
+		for _, line := range []string{"", " ", "k", "k ", " v", "k v w", "k::", "k:v", "a::b::c", "7\t6b\tv", "7\tzz\tv", "7\t", "> v", ">", "k%v", "k %v", "t,k,v,w", "t,k", long + " " + long} {
+			reference, err := kgo.NewRecordReader(strings.NewReader(line+"\n"), format)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want, wantErr := readFormatted(reference, format)
+			parser, err := newLineParser(format)
+			if err != nil {
+				t.Fatalf("%q: %v", format, err)
+			}
+			if got, ok := parser.parse([]byte(line)); ok != (wantErr == nil) || ok && !reflect.DeepEqual(got, want) {
+				t.Errorf("%q of %.20q: %.100v, %t; want %.100v, %v", format, line, got, ok, want, wantErr)
+			}
+		}
+	}
 }
