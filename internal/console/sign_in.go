@@ -132,12 +132,12 @@ func redirect(w http.ResponseWriter, to string) {
 	w.WriteHeader(http.StatusSeeOther)
 }
 
-// pathOfPage matches what no browser takes for the address of another site, and a cookie can hold.
-var pathOfPage = regexp.MustCompile(`^/[a-z][!-~]{0,1000}$`)
+// pathOfPage matches what no browser takes for the address of another site.
+var pathOfPage = regexp.MustCompile(`^/[a-z][!-~]*$`)
 
 // localPath returns path if it is one of this site, or else that of the first page.
 func localPath(path string) string {
-	if pathOfPage.MatchString(path) {
+	if len(path) <= 1000 && pathOfPage.MatchString(path) { // a cookie has to hold it
 		return path
 	}
 	return "/"

@@ -18,7 +18,9 @@ import (
 type Integer interface{ int | int16 | int32 | int64 }
 
 // Count formats n with thousands separators: 1,204.
-func Count[N Integer](n N) string { return message.NewPrinter(language.English).Sprint(int64(n)) }
+func Count[N Integer](n N) string { return english.Sprint(int64(n)) }
+
+var english = message.NewPrinter(language.English)
 
 // Plural formats n with a noun whose plural ends in s: 1 partition, 1,204 partitions.
 func Plural[N Integer](n N, noun string) string { return PluralOf(n, noun, noun+"s") }
