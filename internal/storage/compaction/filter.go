@@ -66,18 +66,9 @@ func (f *Filter) Append(dst, batch []byte) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	left, tombstones, first := 0, false, h.LeaderEpoch != f.epoch
+	first := h.LeaderEpoch != f.epoch
 	f.epoch = h.LeaderEpoch
-	f.kept = f.kept[:0]
-	err = f.Keys.scan(batch, func(r record.Summary, key keyHash) error {
-		stays := !all && (h.Attributes.Control() || f.stays(&h, &r, key))
-		if stays {
-			left++
-			tombstones = tombstones || r.Tombstone
-		}
-		f.kept = append(f.kept, stays)
-		return nil
-	})
+	left, tombstones, err := f.choose(&h, batch, all)
 	if err != nil {
 		return dst, err
 	}
@@ -97,6 +88,25 @@ func (f *Filter) Append(dst, batch []byte) ([]byte, error) {
 		return append(dst, batch[:h.Size()]...), nil
 	}
 	return record.AppendRemainder(dst, batch, f.kept, horizon)
+}
+
+// choose fills f.kept for a batch. It returns how many records stay, and whether a tombstone does.
+// With none set, no record stays.
+func (f *Filter) choose(h *record.Header, batch []byte, none bool) (left int, tombstones bool, err error) {
+	if f.kept = f.kept[:0]; f.Keys.replacedAll(h) {
+		f.kept = append(f.kept, make([]bool, h.Count)...)
+		return 0, false, nil
+	}
+	err = f.Keys.scan(batch, func(r record.Summary, key keyHash) error {
+		stays := !none && (h.Attributes.Control() || f.stays(h, &r, key))
+		if stays {
+			left++
+			tombstones = tombstones || r.Tombstone
+		}
+		f.kept = append(f.kept, stays)
+		return nil
+	})
+	return left, tombstones, err
 }
 
 // judge looks at the transaction that a batch belongs to. unneeded says that the batch is a marker

@@ -18,6 +18,10 @@ type Keys struct {
 	most int
 	next int64
 	hash hash.Hash // of the key at hand
+	// superseded has a bit for each offset from first on, which is set if Learn has met that record
+	// and then a later one with its key. It takes at most a 24th of the memory.
+	superseded []uint64
+	first      int64
 }
 
 type keyHash [16]byte
@@ -37,12 +41,39 @@ func (k *Keys) Learn(batch []byte, from int64) error {
 		if !r.HasKey || r.Offset < from {
 			return nil
 		}
-		if _, known := k.last[key]; !known && len(k.last) >= k.most {
+		switch last, known := k.last[key]; {
+		case known:
+			k.supersede(last)
+		case len(k.last) >= k.most:
 			return ErrFull
+		case len(k.last) == 0:
+			k.first = r.Offset
 		}
 		k.last[key] = r.Offset
 		return nil
 	})
+}
+
+func (k *Keys) supersede(offset int64) {
+	i := uint64(offset - k.first)
+	if i/64 > uint64(k.most/4) {
+		return
+	}
+	for i/64 >= uint64(len(k.superseded)) {
+		k.superseded = append(k.superseded, 0)
+	}
+	k.superseded[i/64] |= 1 << (i % 64)
+}
+
+// replacedAll reports whether each record of a batch is known to have a later one with its key.
+// That is so for most batches of a busy log, which then need not be decompressed a second time.
+func (k *Keys) replacedAll(h *record.Header) bool {
+	for offset := h.BaseOffset; offset <= h.LastOffset(); offset++ {
+		if i := uint64(offset - k.first); i/64 >= uint64(len(k.superseded)) || k.superseded[i/64]&(1<<(i%64)) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // scan calls f with each record of a batch and the hash of its key.

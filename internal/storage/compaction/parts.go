@@ -68,19 +68,19 @@ const chunk = 1 << 20
 // Rewrite calls write with what is left of successive parts, whole batches at a time. They are
 // valid during the call only.
 func (f *Filter) Rewrite(parts []Part, write func(b []byte, headers []record.Header) error) error {
-	var batch, left []byte
+	var left []byte
 	var headers []record.Header
 	for _, p := range parts {
 		err := p.Each(func(_ *record.Header, whole []byte) (err error) {
-			if batch, err = f.Append(batch[:0], whole); err != nil || len(batch) == 0 {
+			at := len(left)
+			if left, err = f.Append(left, whole); err != nil || len(left) == at {
 				return err
 			}
-			h, err := record.ParseHeader(batch)
+			h, err := record.ParseHeader(left[at:])
 			if err != nil {
 				return err
 			}
-			left, headers = append(left, batch...), append(headers, h)
-			if len(left) < chunk {
+			if headers = append(headers, h); len(left) < chunk {
 				return nil
 			}
 			err = write(left, headers)

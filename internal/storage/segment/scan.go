@@ -368,12 +368,17 @@ func Dump(file vfs.File, of Files, size int64, f func(DumpedBatch) error) error 
 // Dump is [Dump] for the segment's own file, which it may read by any means. It restores corrupt
 // base offsets and leader epochs on the way.
 func (s *Segment) Dump(file vfs.File, f func(DumpedBatch) error) error {
-	return newScanner(file, file.Name(), s.Base, s.Size()).examine(s).dump(s.Base, f)
+	w := window{f: file, path: file.Name(), end: s.Size(), buf: make([]byte, 2*verifyWindow)}
+	return scannerOf(w, s.Base).examine(s).dump(s.Base, f)
 }
 
 func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
-	var buf []byte
 	for pos := int64(0); pos < r.end; {
+		// With the whole batch in the window, f gets the bytes that were checked, and they are read
+		// once. next meets any error again.
+		if h, ok, _ := r.header(pos); ok {
+			_, _ = r.bytes(pos, h.Size())
+		}
 		h, damage, err := r.next(pos, due)
 		if err != nil {
 			return err
@@ -383,12 +388,12 @@ func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
 			b.Size, b.Err = damage.to-pos, &CorruptError{Path: r.path, Pos: pos, Reason: damage.Reason}
 		} else {
 			due = h.NextOffset()
-			if cap(buf) < h.Size() {
-				buf = make([]byte, h.Size())
+			if h.Size() > len(r.buf) { // only now is its length known to be right
+				r.buf = make([]byte, h.Size()+h.Size()/8)
+				r.discard()
 			}
-			b.Bytes = buf[:h.Size()]
-			if _, err := r.f.ReadAt(b.Bytes, pos); err != nil {
-				return fmt.Errorf("read %s at %d: %w", r.path, pos, err)
+			if b.Bytes, err = r.bytes(pos, h.Size()); err != nil {
+				return err
 			}
 		}
 		if err := f(b); err != nil {
