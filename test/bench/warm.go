@@ -11,8 +11,9 @@ import (
 	"ottla/test/bench/rig"
 )
 
-// mostSlices is after how many slices of load a JVM that is still compiling gets no figure.
-const mostSlices = 15
+// mostSlices is after how many slices of load a JVM that is still compiling gets no figure. Turns
+// delete their records, so they can have mostTurns.
+const mostSlices, mostTurns = 15, 45
 
 // warmUp repeats a slice of load until the broker's compiler threads were idle during one. A
 // broker that has none gets one slice. If a JVM does not get there, nothing more is measured of it.
@@ -22,8 +23,11 @@ func (s *session) warmUp(slice func()) {
 		return
 	}
 	defer s.sync()
-	began := time.Now()
-	for range mostSlices {
+	began, most := time.Now(), mostSlices
+	if s.w.inTurns {
+		most = mostTurns
+	}
+	for range most {
 		compiled, from := s.cluster.compilerSeconds(), time.Now()
 		slice()
 		cores := (s.cluster.compilerSeconds() - compiled) / time.Since(from).Seconds()

@@ -25,7 +25,7 @@ import (
 
 var wide = []workload{
 	{name: "features", about: "each feature of one node, through each client", minutes: 13, inTurns: true, probe: true,
-		settings: slices.Concat(noDelay, []string{"log.cleaner.backoff.ms=1000"}), steps: features},
+		settings: slices.Concat(noDelay, []string{"log.cleaner.backoff.ms=200"}), steps: features},
 	{name: "encrypted", about: "produce and fetch over TLS", minutes: 1, inTurns: true, tls: true, steps: []step{{name: "tls", run: (*session).overTLS}}},
 	{name: "tiered", about: "uploads to a directory, and reads from there", minutes: 1.5, inTurns: true, ownSettings: (*session).tieredSettings,
 		steps: []step{{name: "store", run: (*session).tier}}},
@@ -57,7 +57,7 @@ var features = []step{
 		}
 	}},
 	{name: "queue", run: func(s *session) {
-		s.quiet("produce", "-topic", "t", "-records", "70", "-record-size", "100", "-bytes", s.share(150e6))
+		s.quiet("produce", "-topic", "t", "-records", "70", "-record-size", "100", "-bytes", s.share(30e6))
 		s.measure("", "queue", "-topic", "t", "-consumers", "9", "-records", "70")
 	}},
 	{name: "compaction", run: (*session).compaction},

@@ -120,14 +120,14 @@ func (r registry) call(ctx context.Context, method, path, body string) (id int, 
 	return answer.ID, err
 }
 
-// fixedRegistry reads each request, and responds with as many bytes as a registry.
+// fixedRegistry decodes each request, and responds with as many bytes as a registry.
 func fixedRegistry() http.Handler {
 	schema := clickSchema(0)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		response := schema
-		if n, _ := io.Copy(io.Discard, r.Body); n > 0 {
-			response = `{"id":1}`
+		var submitted struct{ Schema string }
+		if r.Method == http.MethodPost {
+			_ = json.NewDecoder(r.Body).Decode(&submitted) // it is the generator's
 		}
-		_, _ = io.WriteString(w, response) // the client reports what it lacks
+		_, _ = io.WriteString(w, schema) // the client reports what it lacks
 	})
 }
