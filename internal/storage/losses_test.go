@@ -206,17 +206,9 @@ func TestAcceptedLossRemovalFails(t *testing.T) {
 	isSector := func(op vfs.Op) bool {
 		return op.Kind == vfs.OpRead && strings.HasSuffix(op.Path, "00.log") && op.Off <= 40_000 && 40_000 < op.Off+int64(op.Bytes)
 	}
-	reads := 0
 	for name, fault := range map[string]func(vfs.Op) error{
 		"an unreadable sector": func(op vfs.Op) error {
 			if isSector(op) {
-				return syscall.EIO
-			}
-			return nil
-		},
-		"a sector that fails after its batch was checked": func(op vfs.Op) error {
-			if isSector(op) && op.Bytes < 5000 { // the check reads the whole segment at once
-				reads++
 				return syscall.EIO
 			}
 			return nil
@@ -243,9 +235,6 @@ func TestAcceptedLossRemovalFails(t *testing.T) {
 			wantAcceptedGaps(t, l, "after the second try", integrity.Span{From: 100, To: 110})
 			p.batchesAre(l, prognosis{end: p.end, missing: []int{10}})
 		})
-	}
-	if reads == 0 {
-		t.Error("no batch was read after its check")
 	}
 }
 

@@ -187,9 +187,6 @@ func (p *segmentRepair) copyBatches(a *segment.Active) error {
 		if b.Err != nil {
 			return nil
 		}
-		if err := record.CheckCRC(b.Bytes); err != nil { // Dump has read them again after its check
-			return fmt.Errorf("the batch at offset %d changed while it was read: %w", b.Header.BaseOffset, err)
-		}
 		if err := fill(b.Header.BaseOffset, b.Pos); err != nil {
 			return err
 		}

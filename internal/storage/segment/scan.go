@@ -34,7 +34,7 @@ type window struct {
 // batch header. They last until the next call.
 func (w *window) bytes(pos int64, n int) ([]byte, error) {
 	n = int(min(int64(min(n, len(w.buf))), w.end-pos))
-	if pos < w.at || pos+int64(n) > w.at+int64(w.n) {
+	if !w.has(pos, n) {
 		w.at, w.n = pos, int(min(w.readEnd(pos, int64(n)), pos+int64(len(w.buf)), w.end)-pos)
 		if got, err := w.f.ReadAt(w.buf[:w.n], pos); got < w.n {
 			w.n = 0
@@ -43,6 +43,8 @@ func (w *window) bytes(pos int64, n int) ([]byte, error) {
 	}
 	return w.buf[pos-w.at:][:n], nil
 }
+
+func (w *window) has(pos int64, n int) bool { return w.at <= pos && pos+int64(n) <= w.at+int64(w.n) }
 
 // readEnd returns up to which byte to read for n bytes at pos, if the buffer allows.
 func (w *window) readEnd(pos, n int64) int64 {
@@ -374,9 +376,7 @@ func (s *Segment) Dump(file vfs.File, f func(DumpedBatch) error) error {
 
 func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
 	for pos := int64(0); pos < r.end; {
-		// With the whole batch in the window, f gets the bytes that were checked, and they are read
-		// once. next meets any error again.
-		if h, ok, _ := r.header(pos); ok {
+		if h, ok, _ := r.header(pos); ok { // so that the batch is read once; next meets any error again
 			_, _ = r.bytes(pos, h.Size())
 		}
 		h, damage, err := r.next(pos, due)
@@ -388,11 +388,7 @@ func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
 			b.Size, b.Err = damage.to-pos, &CorruptError{Path: r.path, Pos: pos, Reason: damage.Reason}
 		} else {
 			due = h.NextOffset()
-			if h.Size() > len(r.buf) { // only now is its length known to be right
-				r.buf = make([]byte, h.Size()+h.Size()/8)
-				r.discard()
-			}
-			if b.Bytes, err = r.bytes(pos, h.Size()); err != nil {
+			if b.Bytes, err = r.checked(pos, h.Size()); err != nil {
 				return err
 			}
 		}
@@ -402,4 +398,23 @@ func (r *scanner) dump(due int64, f func(DumpedBatch) error) error {
 		pos += b.Size
 	}
 	return nil
+}
+
+// checked returns the batch that next has just found intact. If the window does not have it whole,
+// it is read again, and so has to be checked again.
+func (r *scanner) checked(pos int64, size int) ([]byte, error) {
+	if r.has(pos, size) {
+		return r.bytes(pos, size)
+	}
+	if size > len(r.buf) { // only now is its length known to be right
+		r.buf = make([]byte, size+size/8)
+	}
+	b, err := r.bytes(pos, size)
+	if err != nil {
+		return nil, err
+	}
+	if err := record.CheckCRC(b); err != nil {
+		return nil, fmt.Errorf("the batch at byte %d of %s changed while it was read: %w", pos, r.path, err)
+	}
+	return b, nil
 }
