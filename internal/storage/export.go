@@ -50,6 +50,9 @@ func (e *Export) ReadAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
+// Checksum returns the CRC-32C of bytes [from, to) of the records that were checked.
+func (e *Export) Checksum(from, to int64) (uint32, error) { return e.records.checksum(from, to) }
+
 // Release lets go of the segment.
 func (e *Export) Release() {
 	e.pin.Release()

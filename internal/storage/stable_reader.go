@@ -41,6 +41,12 @@ func (r *stableReader) ReadAt(b []byte, off int64) (int, error) {
 	}
 	from := off / stableBlock * stableBlock
 	to := min(r.size, (off+int64(len(b))+stableBlock-1)/stableBlock*stableBlock)
+	if from == off && to-from == int64(len(b)) {
+		if err := r.readBlocks(b, from); err != nil {
+			return 0, err
+		}
+		return len(b), nil
+	}
 	buf := blockBuffers.Get().(*[]byte)
 	defer blockBuffers.Put(buf)
 	*buf = slices.Grow((*buf)[:0], int(to-from))[:to-from]
@@ -51,6 +57,29 @@ func (r *stableReader) ReadAt(b []byte, off int64) (int, error) {
 		return n, io.EOF
 	}
 	return len(b), nil
+}
+
+var (
+	zeroBlock    [stableBlock]byte
+	zeroBlockSum = crc32.Checksum(zeroBlock[:], castagnoli)
+)
+
+// checksum returns the CRC-32C of bytes [from, to). It reads no whole block a second time. A CRC is
+// linear: a block changes it as zeros do, and then by the difference between their checksums.
+func (r *stableReader) checksum(from, to int64) (crc uint32, err error) {
+	buf := make([]byte, stableBlock)
+	for from < to {
+		b := buf[:min(stableBlock-from%stableBlock, to-from)]
+		if sum := r.sums[from/stableBlock].Load(); len(b) == stableBlock && sum != 0 {
+			crc = crc32.Update(crc, castagnoli, zeroBlock[:]) ^ zeroBlockSum ^ uint32(sum)
+		} else if n, err := r.ReadAt(b, from); n < len(b) {
+			return 0, err
+		} else {
+			crc = crc32.Update(crc, castagnoli, b)
+		}
+		from += int64(len(b))
+	}
+	return crc, nil
 }
 
 // readBlocks fills b with whole blocks from byte pos on, and compares each with its first read.

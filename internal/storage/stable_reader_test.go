@@ -2,30 +2,26 @@ package storage
 
 import (
 	"bytes"
-	"errors"
-	"io"
+	"hash/crc32"
+	"math/rand/v2"
 	"testing"
 )
 
-func TestStableReader(t *testing.T) {
-	file := bytes.Repeat([]byte("1234567"), stableBlock/2) // three blocks and a half
-	size := len(file)
-	r := newStableReader(bytes.NewReader(file), int64(size))
-	check := func(from, to int, want error) {
-		t.Helper()
-		b := make([]byte, to-from)
-		n, err := r.ReadAt(b, int64(from))
-		if !errors.Is(err, want) || !errors.Is(err, errBytesChanged) && !bytes.Equal(b[:n], file[from:min(to, size)]) {
-			t.Errorf("bytes %d to %d: got %d and %v, want those of the file and %v", from, to, n, err, want)
+func TestStableChecksumIsThatOfTheFirstRead(t *testing.T) {
+	first := make([]byte, 5*stableBlock+100)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(first)
+	file, size := bytes.Clone(first), int64(len(first))
+	r := newStableReader(bytes.NewReader(file), size)
+	if _, err := r.ReadAt(make([]byte, 3*stableBlock), 0); err != nil {
+		t.Fatal(err)
+	}
+	file[stableBlock+7]++
+	for _, in := range [][2]int64{{0, size}, {1, size - 1}, {stableBlock, 2 * stableBlock}, {100, 200}, {2*stableBlock + 1, 4 * stableBlock}, {size, size}} {
+		if got, err := r.checksum(in[0], in[1]); err != nil || got != crc32.Checksum(first[in[0]:in[1]], castagnoli) {
+			t.Errorf("bytes %v: %08x, %v", in, got, err)
 		}
 	}
-	check(5, stableBlock+5, nil)
-	check(0, size, nil)
-	check(size-5, size+5, io.EOF)
-	check(size, size+5, io.EOF)
-
-	file[stableBlock]++
-	check(0, stableBlock, nil)
-	check(stableBlock-1, stableBlock+1, errBytesChanged)
-	check(2*stableBlock, size, nil)
+	if _, err := r.checksum(stableBlock, stableBlock+8); err == nil {
+		t.Error("a part of a changed block has a checksum")
+	}
 }

@@ -138,9 +138,7 @@ func (t *Tier) put(ctx context.Context, s *Segment, e *storage.Export) error {
 	}
 	c, err := newContents(s, &e.Indexes)
 	if err == nil {
-		leave := duty.Queue(ctx) // it reads the segment, as the export has
 		indexes, err = appendSums(indexes, c, e)
-		leave()
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"ottla/internal/record"
+	"ottla/internal/storage"
 )
 
 // What a store gives back is checked. Kafka's checksum of a batch is not enough for that: it leaves
@@ -32,14 +33,14 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // appendSums appends the checksums of a segment's extents to its indexes.
-func appendSums(indexes []byte, c *contents, records io.ReaderAt) ([]byte, error) {
+func appendSums(indexes []byte, c *contents, records *storage.Export) ([]byte, error) {
 	indexes = append(indexes, sumsMark...)
 	for i, e := range c.extents {
-		sum := crc32.New(castagnoli)
-		if _, err := io.Copy(sum, io.NewSectionReader(records, e.pos, c.end(i)-e.pos)); err != nil {
+		sum, err := records.Checksum(e.pos, c.end(i))
+		if err != nil {
 			return nil, err
 		}
-		indexes = binary.BigEndian.AppendUint32(indexes, sum.Sum32())
+		indexes = binary.BigEndian.AppendUint32(indexes, sum)
 	}
 	return binary.BigEndian.AppendUint32(indexes, crc32.Checksum(indexes, castagnoli)), nil
 }
