@@ -33,13 +33,16 @@ const (
 	patience = 90 * time.Second
 )
 
-// settings are those of all nodes, of ottla's and of Apache's. Short sessions leave time for more
-// faults. The rest keeps everything that was written, and has three replicas of it.
-var settings = []string{
+// settings are those of all nodes, of ottla's and of Apache's.
+var settings = slices.Concat(faultSettings, []string{
+	"default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=3",
+})
+
+// faultSettings keep everything that was written. Their short sessions leave time for more faults.
+var faultSettings = []string{
 	"process.roles=broker,controller", "controller.listener.names=CONTROLLER",
 	"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=5000", "initial.broker.registration.timeout.ms=600000",
-	"default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.replication.factor=3", "offsets.topic.num.partitions=3",
-	"transaction.state.log.replication.factor=3", "transaction.state.log.num.partitions=3",
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 	"log.retention.ms=-1", "log.retention.check.interval.ms=5000", "log.segment.bytes=1048576",
 	"group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=1000",
 }
@@ -67,15 +70,16 @@ type cluster struct {
 type node struct {
 	host
 	t         *testing.T
-	apache    bool                // it runs Apache Kafka
-	wasApache bool                // it has run Apache Kafka, now or earlier
-	roles     string              // process.roles; empty: it is broker and controller
-	own       []string            // settings instead of those of all nodes
-	fresh     bool                // its disk is new; until it is started
-	dir       string              // where its disk is mounted
-	second    string              // likewise another one; empty: it has none
-	metadata  string              // likewise one for metadata.log.dir; empty: the metadata is in dir
-	limit     *testenv.WriteLimit // of the speed of the disk at dir; nil: none
+	apache    bool                 // it runs Apache Kafka
+	wasApache bool                 // it has run Apache Kafka, now or earlier
+	roles     string               // process.roles; empty: it is broker and controller
+	own       []string             // settings instead of those of all nodes
+	fresh     bool                 // its disk is new; until it is started
+	dir       string               // where its disk is mounted
+	second    string               // likewise another one; empty: it has none
+	metadata  string               // likewise one for metadata.log.dir; empty: the metadata is in dir
+	limit     *testenv.WriteLimit  // of the speed of the disk at dir; nil: none
+	memory    *testenv.MemoryLimit // of ottla; nil: none
 	log       *os.File
 	process   *os.Process
 	exited    chan struct{} // closed after the process has ended
@@ -302,6 +306,9 @@ func (n *node) command() (*exec.Cmd, error) {
 	}
 	if n.fresh {
 		cmd.Args, n.fresh = append(cmd.Args, "--format-new", n.data()), false
+	}
+	if n.memory != nil {
+		cmd = n.memory.Command(cmd.Args...)
 	}
 	cmd.Env = append(os.Environ(), asOttla+"=1")
 	return cmd, nil

@@ -71,11 +71,12 @@ func (b *batch) startJudges() {
 	}
 	b.copier, b.streams, b.verifiable = b.startCopier(), b.startStreams(), b.startVerifiable()
 	b.startLibrdkafka()
-	b.load = b.startBulkLoad()
+	b.load, b.oldReader = b.startBulkLoad(), b.startOldReader()
 }
 
 func (b *batch) finishJudges() {
 	b.load.finish()
+	b.oldReader.stop()
 	b.copier.kill()
 	b.verifiable.producer.stop()
 	b.streams.finish()
@@ -89,7 +90,9 @@ func (b *batch) finishJudges() {
 	b.t.Logf("%5.1fs the final reads begin", b.now().Seconds())
 	b.verifiable.startReader(b.cluster, finalGroup)
 	b.verifiable.startReader(b.mirror, mirrorGroup)
-	b.checkTopic(faultTopic)
+	if log, ok := b.checkTopic(faultTopic); ok {
+		b.oldReader.check(log)
+	}
 	b.checkTopic(tieredLoadTopic)
 	b.copier.check()
 	b.checkTopic(verifiableTopic)

@@ -48,10 +48,15 @@ func (b *batch) startBulkLoad() *bulkLoad {
 	return l
 }
 
-func (l *bulkLoad) produce(ctx context.Context) {
+// bulkValue returns the value of all records of the load.
+func bulkValue() []byte {
 	value := make([]byte, bulkRecordBytes)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails; zeros would hide a hole in a file
-	began := time.Now()
+	return value
+}
+
+func (l *bulkLoad) produce(ctx context.Context) {
+	value, began := bulkValue(), time.Now()
 	for key := int64(0); key < maxLoadBytes/bulkRecordBytes && ctx.Err() == nil; key++ {
 		for key*bulkRecordBytes > int64(time.Since(began).Seconds()*bulkRate)+l.extra.Load() && ctx.Err() == nil {
 			pause(ctx, 40*time.Millisecond)

@@ -38,7 +38,8 @@ var verdictSettings = []string{
 // TestVerdict is one batch of `make verdict`. A cluster under load has power failures of all nodes
 // and faults of the menu, all within the fault model. Half of its topics are tiered, and a second
 // cluster mirrors one. The judges are the tools of Apache Kafka's system tests, and librdkafka.
-// Each must make progress after each fault.
+// Each must make progress after each fault. Replication and durability have their defaults, and
+// every other node has little memory.
 func TestVerdict(t *testing.T) {
 	if *verdictFlag == "" {
 		t.Skip("runs only with -verdict")
@@ -46,11 +47,16 @@ func TestVerdict(t *testing.T) {
 	b := &batch{rng: rand.New(rand.NewPCG(*seedFlag, 0)), counts: map[string]int64{}, store: startObjectStore(t)}
 	b.cluster = startCluster(t, func(n *node) {
 		n.replaceDisk(*verdictFlag, batchDiskSize)
-		n.own = slices.Concat(settings, verdictSettings, storeSettings, []string{fmt.Sprint("ottla.acks.durable=", *durableFlag)})
+		if n.own = slices.Concat(faultSettings, verdictSettings, storeSettings); !*durableFlag {
+			n.own = append(n.own, "ottla.acks.durable=false")
+		}
+		if (*seedFlag+uint64(n.host))%2 == 0 {
+			n.limitMemory()
+		}
 	})
 	b.mirror = b.startSecondCluster(func(n *node) {
 		n.replaceDisk(*verdictFlag, "1g")
-		n.own = slices.Concat(settings, verdictSettings)
+		n.own = slices.Concat(faultSettings, verdictSettings)
 	})
 	b.startJudges()
 	b.startMirror()
@@ -79,6 +85,7 @@ type batch struct {
 	topics     map[string]*transcript // not changed once tools run
 	onDisk     map[string][]int64     // by tiered topic, before the final reads; see awaitTiered
 	load       *bulkLoad
+	oldReader  *oldReader
 	verifiable *verifiableClients
 	copier     *messageCopier
 	streams    *streamsTest
@@ -219,6 +226,7 @@ func (b *batch) awaitProgress() {
 func (b *batch) progress(ctx context.Context) (map[string]int64, error) {
 	processed, err := b.committedSum(ctx, streamsGroup)
 	all := map[string]int64{
+		"old records":                           b.oldReader.count.Load(),
 		"commits of Streams":                    processed,
 		"commits of VerifiableConsumer":         b.verifiable.commits.Load(),
 		"commits of TransactionalMessageCopier": b.copier.copied.Load(),

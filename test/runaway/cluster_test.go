@@ -46,7 +46,7 @@ type node struct {
 	id                        int
 	broker, console, registry string // addresses
 	args                      []string
-	group                     cgroup
+	group                     *testenv.MemoryLimit
 	log                       *os.File
 
 	process *os.Process // nil while it is down
@@ -75,7 +75,10 @@ func startCluster(t *testing.T) *cluster {
 	address := func(node, listener int) string { return fmt.Sprint("127.0.0.1:", ports[4*node+listener]) }
 	c := &cluster{t: t}
 	for i := range nodes {
-		n := &node{t: t, id: i + 1, broker: address(i, 1), console: address(i, 2), registry: address(i, 3), args: []string{binary, "serve"}, group: newCgroup(t, memory)}
+		group, err := testenv.NewMemoryLimit(memory)
+		must(t, err)
+		t.Cleanup(func() { must(t, group.Close()) })
+		n := &node{t: t, id: i + 1, broker: address(i, 1), console: address(i, 2), registry: address(i, 3), args: []string{binary, "serve"}, group: group}
 		n.log, err = os.Create(filepath.Join(logs, fmt.Sprintf("node%d.log", n.id)))
 		must(t, err)
 		for _, s := range []string{
@@ -101,7 +104,7 @@ func startCluster(t *testing.T) *cluster {
 }
 
 func (n *node) start() {
-	cmd := n.group.command(n.args...)
+	cmd := n.group.Command(n.args...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = n.log, n.log, []string{}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	must(n.t, cmd.Start())

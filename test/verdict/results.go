@@ -187,7 +187,7 @@ func (r results) printRows(w io.Writer, p *part) {
 			fmt.Fprintf(w, "%s\t%s, the latest clean in a row\t%d\t%d\n", blank, kind, featureSeeds, sum(r[p.name]...).Clean(kind))
 		}
 	}
-	for _, count := range []string{tally.FromStore, tally.FromMirror, tooSlow, tally.Abandoned} {
+	for _, count := range []string{tally.FromStore, tally.FromMirror, tally.OldRecords, tooSlow, tally.Abandoned} {
 		if n := total.Counts[count]; n > 0 {
 			fmt.Fprintf(w, "%s\t%s\t\t%d\n", blank, count, n)
 		}

@@ -30,6 +30,7 @@ const (
 	Lost          = "acknowledged records lost"
 	FromStore     = "records read from the store" // in the end, when no disk had them
 	FromMirror    = "records read from the mirror"
+	OldRecords    = "old records read again"
 	LoadBytes     = "load bytes" // acknowledged in LoadMillis
 	LoadMillis    = "load ms"    // from before the first fault to the recovery from the last
 )
