@@ -138,13 +138,18 @@ func (st *Stream) loadNext(ctx context.Context) {
 	})
 }
 
-// stretchSize returns the bytes of the slice's first stretch.
+// stretchSize returns the bytes of the slice's first stretch, at least one.
 func (s *Slice) stretchSize() int64 {
-	before, after := s.pin.BatchesAround(s.pos + stretchBytes)
-	if s.size > stretchBytes && before > s.pos {
-		after = before
+	if s.size > stretchBytes {
+		before, after := s.pin.BatchesAround(s.pos + stretchBytes)
+		if before > s.pos {
+			return before - s.pos
+		}
+		if after > s.pos { // else the segment was truncated since the plan
+			return min(after-s.pos, int64(s.size))
+		}
 	}
-	return min(after-s.pos, int64(s.size))
+	return int64(s.size)
 }
 
 // Close waits for the loads that have begun, and empties the stream.

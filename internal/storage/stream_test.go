@@ -33,6 +33,10 @@ func (l *coldLog) respond(ctx context.Context, budget *ReadBudget, to *receiver,
 		return err
 	}
 	defer s.Release()
+	return sendPlanned(ctx, budget, to, s)
+}
+
+func sendPlanned(ctx context.Context, budget *ReadBudget, to *receiver, s Slice) error {
 	var stream Stream
 	defer stream.Close()
 	stream.Add(budget, &s)
@@ -192,5 +196,28 @@ func TestManyResponsesAreShort(t *testing.T) {
 	}
 	if streams[0].Add(budget, &large) {
 		t.Error("the only response is full at 3 MiB")
+	}
+}
+
+// A leader that was replaced truncates its log, while a response to a follower is still under way.
+func TestStreamEndsAtTruncation(t *testing.T) {
+	for _, kept := range []int64{0, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newColdLog(t, 4, 900<<10, false)
+			noError(t, l.Flush(l.End().Offset))
+			l.fsys.DropCaches()
+			s, err := l.Plan(iosched.Replication, 0, 50<<20, l.End(), true)
+			noError(t, err)
+			defer s.Release()
+			noError(t, l.TruncateTo(kept))
+			if rest := (Slice{pin: s.pin, pos: l.stored[3].Pos, size: 1}); rest.stretchSize() != 1 { // the stream would exhaust the memory
+				t.Fatalf("a stretch beyond the end has %d bytes", rest.stretchSize())
+			}
+			var got receiver
+			err = sendPlanned(t.Context(), NewReadBudget(1<<30), &got, s)
+			if err == nil || !bytes.Equal(got.Bytes(), l.written[:l.stored[kept].Pos]) {
+				t.Errorf("the follower gets %d bytes and the error %v, want %d and an error", got.Len(), err, l.stored[kept].Pos)
+			}
+		})
 	}
 }
