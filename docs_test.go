@@ -2,6 +2,7 @@ package ottla_test
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,24 +19,29 @@ import (
 // TestIndex holds the lists of all pages, in docs/README.md and in llms.txt, to the pages. Each
 // begins with its title and with one line that says what it covers.
 func TestIndex(t *testing.T) {
-	sections := append(slices.Clone(docs.Guides),
-		docs.Section{Title: "Reference", Pages: pagesIn(t, "reference")},
-		docs.Section{Title: "File and wire formats", Pages: pagesIn(t, "reference/format")},
-		docs.Section{Title: "Explanations", Pages: pagesIn(t, "explain")})
-	list := func(from string) string {
-		var b strings.Builder
-		for _, section := range sections {
-			fmt.Fprintf(&b, "\n## %s\n\n", section.Title)
-			for _, page := range section.Pages {
-				path := "docs/" + page + ".md"
-				title, about := introduction(t, path)
-				fmt.Fprintf(&b, "- [%s](%s): %s\n", title, strings.TrimPrefix(path, from), about)
+	var index, llms strings.Builder
+	// The index leaves that line out where a title says enough, as that of a task does.
+	list := func(section docs.Section, titlesOnly bool) {
+		fmt.Fprintf(io.MultiWriter(&index, &llms), "\n## %s\n\n", section.Title)
+		for _, page := range section.Pages {
+			title, about := introduction(t, "docs/"+page+".md")
+			fmt.Fprintf(&llms, "- [%s](docs/%s.md): %s\n", title, page, about)
+			if titlesOnly {
+				fmt.Fprintf(&index, "- [%s](%s.md)\n", title, page)
+			} else {
+				first, _, _ := strings.Cut(strings.TrimSuffix(about, "."), ". ")
+				fmt.Fprintf(&index, "- [%s](%s.md): %s.\n", title, page, first)
 			}
 		}
-		return b.String()
 	}
-	docgen.Check(t, "docs/README.md", "pages", list("docs/"), *updateREADME)
-	docgen.Check(t, "llms.txt", "pages", list(""), *updateREADME)
+	for _, section := range docs.Guides {
+		list(section, true)
+	}
+	list(docs.Section{Title: "Reference", Pages: pagesIn(t, "reference")}, false)
+	list(docs.Section{Title: "File and wire formats", Pages: pagesIn(t, "reference/format")}, true)
+	list(docs.Section{Title: "Explanations", Pages: pagesIn(t, "explain")}, false)
+	docgen.Check(t, "docs/README.md", "pages", index.String(), *updateREADME)
+	docgen.Check(t, "llms.txt", "pages", llms.String(), *updateREADME)
 }
 
 // TestGuides checks that each page about a task is in one section of the index.

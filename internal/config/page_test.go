@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,29 +18,66 @@ var update = flag.Bool("update", false, "rewrite docs/reference/configuration.md
 
 // TestPage holds the reference of the configuration to the tables of this package.
 func TestPage(t *testing.T) {
+	const node = kmsg.ConfigResourceTypeBroker
+	defaults := plainDefaults()
+	ofNode := func(k *Key) bool { return k.State != Ignored && !defaults[k.Name] }
 	var b strings.Builder
 	for _, part := range []struct {
 		title, about string
 		resource     kmsg.ConfigResourceType
 		lists        func(*Key) bool // nil: all
 	}{
-		{"Keys of ottla's own", "Keys of `server.properties` that Apache Kafka does not have.", kmsg.ConfigResourceTypeBroker, (*Key).isOwn},
-		{"Nodes", "Keys of `server.properties`. *Live* ones can also be changed while the nodes run: `ottla config set broker ID KEY=VALUE`, or `ottla config set cluster …` for all.", kmsg.ConfigResourceTypeBroker,
-			func(k *Key) bool { return !k.isOwn() && k.State != Ignored }},
-		{"Topics", "`ottla topic create NAME -c KEY=VALUE`, `ottla config set topic NAME KEY=VALUE`. The default is what the node's key says that stands below it.", kmsg.ConfigResourceTypeTopic, nil},
+		{"Keys of ottla's own", "Keys of `server.properties` that Apache Kafka does not have.", node, func(k *Key) bool { return k.isOwn() && ofNode(k) }},
+		{"Nodes", "Apache Kafka's keys of `server.properties`. Those that only set a default are under [Topics](#topics) and [Groups](#groups).", node,
+			func(k *Key) bool { return !k.isOwn() && ofNode(k) }},
+		{"Topics", "`ottla topic create NAME -c KEY=VALUE`, `ottla config set topic NAME KEY=VALUE`. Below a key stands the key of `server.properties` that sets its default.", kmsg.ConfigResourceTypeTopic, nil},
 		{"Groups", "`ottla config set group NAME KEY=VALUE`", kmsg.ConfigResourceTypeGroupConfig, nil},
 		{"Client metrics", "`ottla config set client-metrics NAME KEY=VALUE`", kmsg.ConfigResourceTypeClientMetrics, nil},
-		{"Ignored keys of nodes", "These keys of `server.properties` are accepted, and have no effect.", kmsg.ConfigResourceTypeBroker, func(k *Key) bool { return !k.isOwn() && k.State == Ignored }},
 	} {
-		fmt.Fprintf(&b, "## %s\n\n%s\n\n| key | what it is | default | values | in ottla |\n| --- | --- | --- | --- | --- |\n", part.title, part.about)
+		fmt.Fprintf(&b, "## %s\n\n%s\n\n| key | what it is | default | values |\n| --- | --- | --- | --- |\n", part.title, part.about)
 		for _, k := range Keys(part.resource) {
-			if (!k.Internal || k.State == Honoured) && (part.lists == nil || part.lists(&k)) {
+			if k.isDocumented() && (part.lists == nil || part.lists(&k)) {
 				b.WriteString(k.row(part.resource))
 			}
 		}
 		b.WriteString("\n")
 	}
+	b.WriteString("## Ignored keys of nodes\n\nThese keys of `server.properties` are accepted, and have no effect.\n\n" + ignoredKeys())
 	docgen.Check(t, "../../docs/reference/configuration.md", "keys", b.String(), *update)
+}
+
+// plainDefaults returns the names of the keys of nodes whose row would only repeat that of the key
+// of topics or groups for which they set the default.
+func plainDefaults() map[string]bool {
+	defaults := map[string]bool{}
+	for _, ofNode := range Keys(kmsg.ConfigResourceTypeBroker) {
+		for _, k := range slices.Concat(Keys(kmsg.ConfigResourceTypeTopic), Keys(kmsg.ConfigResourceTypeGroupConfig)) {
+			isDefault := len(k.Synonyms) == 1 && k.Synonyms[0].Name == ofNode.Name
+			if isDefault && k.isDocumented() && k.State == ofNode.State && k.valueCells() == ofNode.valueCells() {
+				defaults[ofNode.Name] = true
+			}
+		}
+	}
+	return defaults
+}
+
+// ignoredKeys returns a table of the ignored keys of nodes, with one row for each reason.
+func ignoredKeys() string {
+	var reasons []string
+	names := map[string][]string{}
+	for _, k := range Keys(kmsg.ConfigResourceTypeBroker) {
+		if k.State == Ignored && k.isDocumented() {
+			if names[k.Why] == nil {
+				reasons = append(reasons, k.Why)
+			}
+			names[k.Why] = append(names[k.Why], "`"+k.Name+"`")
+		}
+	}
+	table := "| keys | why |\n| --- | --- |\n"
+	for _, why := range reasons {
+		table += fmt.Sprintf("| %s | %s |\n", strings.Join(names[why], ", "), escape(why))
+	}
+	return table
 }
 
 func TestPageOfDifferences(t *testing.T) {
@@ -56,32 +95,57 @@ func TestPageOfDifferences(t *testing.T) {
 
 // row returns the key's line of the table.
 func (k *Key) row(of kmsg.ConfigResourceType) string {
-	name, value := "`"+k.Name+"`", "–"
-	if v := k.defaultValue(); v.text != "" {
-		value = "`" + v.text + "`"
+	name := "`" + k.Name + "`"
+	if of == kmsg.ConfigResourceTypeBroker {
+		name += k.liveMark()
 	}
 	for _, s := range k.Synonyms {
-		name += "<br>" + s.Name
+		ofNodes := Keys(kmsg.ConfigResourceTypeBroker)
+		i := slices.IndexFunc(ofNodes, func(k Key) bool { return k.Name == s.Name })
+		name += "<br>" + s.Name + ofNodes[i].liveMark()
 	}
-	values := cmp.Or(typeNames[k.Type], "text")
-	if k.Rule != nil {
-		values = k.Rule.String()
+	return "| " + name + " | " + k.docCell() + " | " + k.valueCells() + " |\n"
+}
+
+// unitInDoc matches the unit at the end of a clause of [Key.Doc].
+var unitInDoc = regexp.MustCompile(`, in (?:milliseconds|seconds|minutes|hours|bytes)([.;:])`)
+
+// docCell says what the key is, and what ottla does with it if that is not what Apache Kafka does.
+func (k *Key) docCell() string {
+	doc := escape(k.Doc)
+	if k.Unit() != "" { // the values have it
+		doc = unitInDoc.ReplaceAllString(doc, "$1")
 	}
-	if unit := k.Unit(); unit != "" {
-		values += ", " + unit
+	if k.State == Honoured {
+		return doc
 	}
 	state := k.State.String()
 	if k.Takes != "" {
-		state = "used if it is `" + k.Takes + "`; otherwise " + state
+		state += " unless it is `" + k.Takes + "`"
 	}
-	if k.Why != "" {
-		state += ": " + k.Why
-	}
-	if of == kmsg.ConfigResourceTypeBroker && k.Mode != ReadOnly && k.isLive() {
-		state += "; live"
-	}
-	return "| " + strings.Join([]string{name, escape(k.Doc), value, escape(values), escape(state)}, " | ") + " |\n"
+	return fmt.Sprintf("%s **%s%s:** %s.", doc, strings.ToUpper(state[:1]), state[1:], escape(k.Why))
 }
+
+// valueCells returns the key's default and the values that it takes.
+func (k *Key) valueCells() string {
+	value, values := "–", cmp.Or(k.Unit(), typeNames[k.Type], "text")
+	if v := k.defaultValue(); v.text != "" {
+		value = "`" + v.text + "`"
+	}
+	if k.Rule != nil {
+		values = strings.TrimSuffix(k.Rule.String()+", "+k.Unit(), ", ")
+	}
+	return value + " | " + escape(values)
+}
+
+func (k *Key) liveMark() string {
+	if k.Mode != ReadOnly && k.isLive() {
+		return " (live)"
+	}
+	return ""
+}
+
+func (k *Key) isDocumented() bool { return !k.Internal || k.State == Honoured }
 
 func (k *Key) isOwn() bool { return strings.HasPrefix(k.Name, "ottla.") }
 
