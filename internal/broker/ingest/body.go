@@ -74,6 +74,10 @@ const (
 	recordOverhead = 20
 )
 
+// anyNames leaves the names in a user's objects unchecked. To find one that is repeated, package
+// jsontext would keep them all, in ten times the memory of their text.
+var anyNames = jsontext.AllowDuplicateNames(true)
+
 // read reads and parses the whole body.
 func (q *request) read(w http.ResponseWriter, r *http.Request) *failure {
 	mediaType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
@@ -182,11 +186,9 @@ func (q *request) parse() (f *failure) {
 	}
 	text := q.text.Bytes()
 	if len(text) > 0 && text[0] >= 0xef { // a byte order mark, as Windows writes it
-		decoded, err := textfile.ReadText("the body", bytes.NewReader(text))
-		if err != nil {
-			return fail(invalidBody, "%v.", err)
+		if text, f = q.toUTF8(text); f != nil {
+			return f
 		}
-		text = []byte(decoded)
 	}
 	if q.decoder == nil {
 		q.decoder = new(jsontext.Decoder)
@@ -202,9 +204,28 @@ func (q *request) parse() (f *failure) {
 	return f
 }
 
+// toUTF8 returns a copy of text in UTF-8, without byte order marks.
+func (q *request) toUTF8(text []byte) ([]byte, *failure) {
+	size := len(text) + len(text)/2 // two bytes of UTF-16 may become three
+	if f := q.reserve(size); f != nil {
+		return nil, f
+	}
+	out, lines := make([]byte, 0, size), textfile.NewLines("the body", bytes.NewReader(text))
+	for {
+		switch line, err := lines.Next(); {
+		case errors.Is(err, io.EOF):
+			return out, nil
+		case err != nil:
+			return nil, fail(invalidBody, "%v.", err)
+		default:
+			out = append(append(out, line...), '\n')
+		}
+	}
+}
+
 // parseLines takes each JSON value as it is written. One may span several lines.
 func (q *request) parseLines(text []byte) *failure {
-	q.decoder.Reset(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	q.decoder.Reset(bytes.NewBuffer(text), anyNames, jsontext.AllowInvalidUTF8(true))
 	for end := 0; ; {
 		value, err := q.decoder.ReadValue()
 		if err == io.EOF { //nolint:errorlint // it comes as it is, and only between values
@@ -242,7 +263,7 @@ func (q *request) addValue(value []byte) *failure {
 		return q.add(q.key, value, q.partition)
 	}
 	field, count, isObject := jsonfield.Find(bytes.TrimSpace(value), q.keyField)
-	if !isObject || count != 1 || !jsontext.Value(field).IsValid() || field[0] == 'n' {
+	if !isObject || count != 1 || !jsontext.Value(field).IsValid(anyNames) || field[0] == 'n' {
 		return fail(invalidBody, "key-field needs a JSON object that has the field %.100q once, and not as null.", q.keyField)
 	}
 	key, err := jsonfield.Text(field)

@@ -58,6 +58,15 @@ func TestFormats(t *testing.T) {
 	})
 }
 
+// TestLargeBodyWithByteOrderMark: the mark lowers no limit.
+func TestLargeBodyWithByteOrderMark(t *testing.T) {
+	inCluster(t, nil, func(c *cluster) {
+		padding := strings.Repeat(strings.Repeat(" ", 1<<14)+"\n", 1<<10)
+		c.expect(c.post("POST /topics/t/partitions/0", lines, "\ufeff1\n"+padding+"\ufeff2"), "200 ")
+		c.expectStored("t", "0/0 <null>=1", "0/1 <null>=2")
+	})
+}
+
 func TestPartitions(t *testing.T) {
 	inCluster(t, nil, func(c *cluster) {
 		producer := c.client(kgo.DefaultProduceTopic("t"))

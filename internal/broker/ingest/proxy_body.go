@@ -21,7 +21,7 @@ func (q *request) parseProxyBody(text []byte) *failure {
 	}
 	q.decoded = slices.Grow(q.decoded, len(text)) // so an empty value is not nil
 	d := q.decoder
-	d.Reset(bytes.NewBuffer(text))
+	d.Reset(bytes.NewBuffer(text), anyNames)
 	err := q.eachField(func(name string) error {
 		switch name {
 		case "records":
@@ -48,14 +48,21 @@ func (q *request) parseProxyBody(text []byte) *failure {
 
 var errUnknownField = errors.New("the field is unknown")
 
-// eachField reads an object. read takes the name of a field, and reads its value.
+// eachField reads an object. read takes the name of a field, and reads its value. It knows
+// only a few names, and fails for others.
 func (b *body) eachField(read func(name string) error) error {
+	seen := make([]string, 0, 5)
 	return b.each('{', '}', func() error {
-		name, err := b.decoder.ReadToken()
+		token, err := b.decoder.ReadToken()
 		if err != nil {
 			return err
 		}
-		return read(name.String())
+		name := token.String()
+		if slices.Contains(seen, name) {
+			return jsontext.ErrDuplicateName
+		}
+		seen = append(seen, name)
+		return read(name)
 	})
 }
 
@@ -110,7 +117,7 @@ func (b *body) readData() ([]byte, error) {
 	}
 	begin := len(b.decoded)
 	if b.format == proxyJSON {
-		b.decoded, err = jsontext.AppendFormat(b.decoded, value, jsontext.AllowDuplicateNames(true)) // the decoder has checked them
+		b.decoded, err = jsontext.AppendFormat(b.decoded, value, anyNames)
 		return b.decoded[begin:], err
 	}
 	text, err := jsonfield.Text(value)

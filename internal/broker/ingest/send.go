@@ -154,7 +154,7 @@ func (q *request) checkLeader(img *metadata.Image, leader int32) error {
 func (q *request) attempt(queues []*queue, timestamp int64, limit int) {
 	img := q.o.View.Image()
 	topic := img.Topic(q.topic.ID)
-	q.out = q.out[:0]
+	q.resetBatches(len(queues), limit)
 	var noID error
 	for _, p := range queues {
 		if p.batch, p.leader = nil, -1; topic == nil {
@@ -188,6 +188,16 @@ func (q *request) produceAll(queues []*queue) {
 	rest.Go(func() { q.produceAll(queues[other:]) })
 	q.produce(queues[:other])
 	rest.Wait()
+}
+
+// resetBatches makes space in out for a round of n batches. If out grew during the round, the
+// earlier batches would keep each of its former arrays alive.
+func (q *request) resetBatches(n, limit int) {
+	size := q.size + n*record.HeaderSize
+	if n == 1 { // there is no earlier batch, and a request may have many rounds
+		size = min(size, limit)
+	}
+	q.out = slices.Grow(q.out[:0], size)
 }
 
 // build makes a queue's batch. A retry does so again, because the leader changes it in place.

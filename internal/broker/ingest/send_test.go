@@ -26,3 +26,22 @@ func TestOlderLeaderGetsNothing(t *testing.T) {
 		}
 	}
 }
+
+// TestBatchesShareOneArray: the arrays that out has outgrown would be memory beyond the claim.
+func TestBatchesShareOneArray(t *testing.T) {
+	const partitions = 20
+	q := &request{topic: new(metadata.Topic)}
+	for i := range int32(partitions) {
+		q.entries = append(q.entries, entry{value: make([]byte, 1000), partition: i})
+		q.size += 1000 + recordOverhead
+	}
+	queues := q.partitionEntries()
+	q.resetBatches(partitions, 0)
+	for _, p := range queues {
+		p.producer = new(producer)
+		q.build(p, 1, 0)
+	}
+	if &queues[0].batch[0] != &q.out[0] {
+		t.Error("the first batch is in another array than the last")
+	}
+}
