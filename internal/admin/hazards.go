@@ -54,9 +54,10 @@ var hazards = []hazard{
 	{"delete.retention.ms", "compact", lowered, allRecords, "tombstones are deleted earlier, so slow consumers may miss them"},
 	{"remote.storage.enable", "", func(before, after string) bool { return gains("true")(after, before) }, allRecords, "the records in tiered storage are deleted"},
 	{"unclean.leader.election.enable", "", gains("true"), futureRecords, "an out-of-sync replica may become leader, which drops acknowledged records"},
-	{config.MinISRKey, "", gains("1"), futureRecords, "a single replica may acknowledge records, which are lost with its disk"},
+	{config.MinISRKey, "", loweredToOne, futureRecords, "a single replica may acknowledge records, which are lost with its disk"},
 	{"ottla.acks.durable", "", gains("false"), futureRecords, "a power loss may drop acknowledged records"},
 	{"ottla.disk.emergency.retention", "", gains("true"), futureRecords, "a full disk deletes records before their retention ends"},
+	{"ottla.retention.from.arrival", "", gains("false"), futureRecords, "records with old timestamps are deleted at once, such as those of a backfill, a copy or a restore"},
 }
 
 // limit reads a limit, of which a negative one is none.
@@ -72,6 +73,8 @@ func limit(text string, ifUnknown int64) int64 {
 }
 
 func lowered(before, after string) bool { return limit(after, 0) < limit(before, math.MaxInt64) }
+
+func loweredToOne(before, after string) bool { return lowered(before, after) && limit(after, 0) <= 1 }
 
 // gains returns the comparison for a value that is, or a list that has, a harmful word.
 func gains(word string) func(before, after string) bool {
@@ -177,8 +180,12 @@ func (all exposures) topics() map[string][]string {
 func (all exposures) add(v view, t kadm.TopicDetail, e Edit) {
 	for _, h := range v.hazards(e) {
 		x := all.of(h, v.limit(h, e))
+		if x == nil {
+			continue
+		}
+		x.incomplete = x.incomplete || len(t.Partitions) == 0 // AlterConfigs on a topic does not imply Describe
 		for id, p := range t.Partitions {
-			if x != nil && (v.brokerID == "" || slices.ContainsFunc(p.Replicas, func(id int32) bool { return strconv.Itoa(int(id)) == v.brokerID })) {
+			if v.brokerID == "" || slices.ContainsFunc(p.Replicas, func(id int32) bool { return strconv.Itoa(int(id)) == v.brokerID }) {
 				x.partitions.Add(t.Topic, id)
 			}
 		}

@@ -62,6 +62,7 @@ func TestHazards(t *testing.T) {
 		{"", "remote.storage.enable=false", "", ""},
 		{"", "unclean.leader.election.enable=TRUE", "", "out-of-sync"},
 		{"min.insync.replicas=2", "min.insync.replicas=1", "", "single replica"},
+		{"min.insync.replicas=2", "min.insync.replicas=01", "", "single replica"},
 		{"min.insync.replicas=3", "min.insync.replicas=2", "", ""},
 		{"min.insync.replicas=2", "", "min.insync.replicas", ""},
 	} {
@@ -74,7 +75,7 @@ func TestHazards(t *testing.T) {
 	// The cluster's description has no value that is not set dynamically.
 	for set, want := range map[string]int{
 		"log.retention.ms=1000": 1, "log.retention.ms=90000000": 0, "ottla.acks.durable=false": 1, "ottla.acks.durable=true": 0,
-		"min.insync.replicas=1": 1, "min.insync.replicas=2": 0,
+		"min.insync.replicas=1": 1, "min.insync.replicas=2": 0, "ottla.retention.from.arrival=false": 1, "ottla.retention.from.arrival=true": 0,
 	} {
 		if got := texts(view{cluster, nil, "1", node, nil}, set, ""); len(got) != want {
 			t.Errorf("%s for the cluster: %q", set, got)
