@@ -19,14 +19,20 @@ func (p *Planner) ElectPreferred(ctx context.Context, set kadm.TopicsSet) (*Plan
 		return nil, err
 	}
 	topics, err := p.topics()
+	if err != nil {
+		return nil, err
+	}
 	plan := &Plan[[]Election]{Apply: func(ctx context.Context) ([]Election, error) { return ElectPreferred(ctx, p.c, set) }}
+	var elected kadm.TopicsSet
 	topics.EachPartition(func(d kadm.PartitionDetail) {
 		if (set == nil || set.Lookup(d.Topic, d.Partition)) && slices.Index(d.Replicas, d.Leader) != 0 {
 			plan.Result = append(plan.Result, Election{d.Topic, d.Partition, wouldElect})
+			elected.Add(d.Topic, d.Partition)
 		}
 	})
-	sortElections(plan.Result)
 	plan.Effects = []string{"elects the preferred leader of " + humanize.Plural(len(plan.Result), "partition") + ", where it is in sync"}
+	others, err := p.withoutElection(&plan.Preview, set, elected)
+	plan.Result = sortElections(append(plan.Result, others...))
 	return plan, err
 }
 
@@ -71,16 +77,16 @@ func (p *Planner) ElectUnclean(ctx context.Context, set kadm.TopicsSet) (*Plan[U
 	return plan, nil
 }
 
-// withoutElection returns the results of the partitions in set that are not offline. The plan
+// withoutElection returns the results of the partitions in set that get no election. The plan
 // refuses those that do not exist.
-func (p *Planner) withoutElection(plan *Preview, set, offline kadm.TopicsSet) (rows []Election, err error) {
+func (p *Planner) withoutElection(plan *Preview, set, elected kadm.TopicsSet) (rows []Election, err error) {
 	topics, err := p.topics()
 	for _, t := range set.Sorted() {
 		for _, id := range t.Partitions {
 			if _, exists := topics[t.Topic].Partitions[id]; !exists {
 				rows = append(rows, Election{t.Topic, id, ErrorName(kerr.UnknownTopicOrPartition)})
 				plan.Refusal = errors.Join(plan.Refusal, Failed(fmt.Sprintf("elect a leader of %s-%d", t.Topic, id), kerr.UnknownTopicOrPartition, "", ""))
-			} else if !offline.Lookup(t.Topic, id) {
+			} else if !elected.Lookup(t.Topic, id) {
 				rows = append(rows, Election{t.Topic, id, notNeeded})
 			}
 		}

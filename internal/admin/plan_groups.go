@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/humanize"
+	"ottla/internal/base/lists"
 	"ottla/internal/base/quote"
 )
 
@@ -116,18 +117,16 @@ func (p *Planner) DeleteGroups(ctx context.Context, groups ...kadm.ListedGroup) 
 			return nil, err
 		}
 	}
-	var names, patterns []string
+	var names, patterns, resets []string
 	var state []any
 	var refusal error
-	offsets, reset := 0, "their auto.offset.reset"
+	offsets := 0
 	for _, g := range details {
 		if len(g.Members) > 0 {
 			refusal = errors.Join(refusal, Failed("delete group "+g.Name, kerr.NonEmptyGroup, "it is "+g.State, GroupHint(kerr.NonEmptyGroup, g.Name)))
 			continue
 		}
-		if names, patterns = append(names, g.Name), append(patterns, quote.Glob(g.Name)); IsShare(g.Type) {
-			reset = "share.auto.offset.reset"
-		}
+		names, patterns, resets = append(names, g.Name), append(patterns, quote.Glob(g.Name)), append(resets, resetSetting(IsShare(g.Type)))
 		for _, partition := range g.Partitions {
 			if partition.Committed != -1 {
 				offsets, state = offsets+1, append(state, g.Name, partition.Topic, partition.Partition, partition.Committed)
@@ -139,10 +138,18 @@ func (p *Planner) DeleteGroups(ctx context.Context, groups ...kadm.ListedGroup) 
 		return plan, refusal
 	}
 	plan.Effects = []string{fmt.Sprintf("deletes %s with %s: %s", humanize.Plural(len(names), "group"), humanize.Plural(offsets, "committed offset"), strings.Join(names, ", "))}
-	plan.Warnings = []string{"members that return start where " + reset + " says, not at their previous offsets"}
+	plan.Warnings = []string{"members that return start where " + strings.Join(lists.Distinct(resets), " or ") + " says, not at their previous offsets"}
 	plan.Command, plan.Refusal = quote.Command("ottla group delete", "", patterns...), refusal
 	plan.RestOn("the groups or their offsets have changed", state)
 	return plan, nil
+}
+
+// resetSetting names the setting by which members start in a partition without an offset.
+func resetSetting(share bool) string {
+	if share {
+		return "share.auto.offset.reset"
+	}
+	return "their auto.offset.reset"
 }
 
 // An OffsetDeleted is a committed offset that was, or with DryRun would be, deleted.
@@ -177,12 +184,9 @@ func (p *Planner) DeleteOffsets(ctx context.Context, group string, share bool, s
 		return p.c.deleteOffsets(ctx, group, share, plan.Result)
 	}
 	if len(plan.Result) > 0 {
-		what, reset := humanize.Plural(len(plan.Result), "committed offset")+" of group "+group, "their auto.offset.reset"
-		if share {
-			reset = "share.auto.offset.reset"
-		}
+		what := humanize.Plural(len(plan.Result), "committed offset") + " of group " + group
 		plan.Action, plan.Effects = "delete "+what, []string{"deletes " + what}
-		plan.Warnings = []string{"members that read these partitions again start where " + reset + " says, not at their previous offsets"}
+		plan.Warnings = []string{"members that read these partitions again start where " + resetSetting(share) + " says, not at their previous offsets"}
 	}
 	return plan, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/humanize"
 	"ottla/internal/base/lists"
@@ -62,7 +63,14 @@ func (p *Planner) Trim(ctx context.Context, topic kadm.TopicDetail, only []int32
 // trim returns the plan of trimming some of the topics. It ends at the points, whatever is written
 // meanwhile.
 func (p *Planner) trim(ctx context.Context, topics kadm.TopicDetails, points []Trimmed) (*Plan[[]Trimmed], error) {
-	plan := &Plan[[]Trimmed]{Result: points, Apply: func(ctx context.Context) ([]Trimmed, error) { return Trim(ctx, p.c, points) }}
+	points, refusal := p.withoutCompacted(ctx, points)
+	if len(points) == 0 && refusal != nil {
+		return nil, refusal
+	}
+	plan := &Plan[[]Trimmed]{Preview: Preview{Refusal: refusal}, Result: points, Apply: func(ctx context.Context) ([]Trimmed, error) {
+		trimmed, err := Trim(ctx, p.c, points)
+		return trimmed, errors.Join(err, refusal)
+	}}
 	for _, t := range topics.Sorted() {
 		plan.RestOn("a topic was created again, or its records are already deleted", t.ID)
 	}
@@ -87,6 +95,23 @@ func (p *Planner) trim(ctx context.Context, topics kadm.TopicDetails, points []T
 		plan.Notef("keeps %s; ottla group replay --discard deletes those", &d)
 	}
 	return plan, err
+}
+
+// withoutCompacted refuses the topics that are only compacted, as their leaders would.
+func (p *Planner) withoutCompacted(ctx context.Context, points []Trimmed) (_ []Trimmed, refusal error) {
+	var set kadm.TopicsSet
+	for _, t := range points {
+		set.Add(t.Topic, t.Partition)
+	}
+	settings, _ := p.c.Describe(ctx, kmsg.ConfigResourceTypeTopic, set.Topics(), policyKey) // the leaders decide about the others
+	for _, t := range set.Sorted() {
+		if policy := deref(settings[t.Topic][policyKey].Value); has(policy, "compact") && !has(policy, "delete") {
+			points = slices.DeleteFunc(points, func(point Trimmed) bool { return point.Topic == t.Topic })
+			refusal = errors.Join(refusal, Failed("trim topic "+t.Topic, kerr.PolicyViolation, "its cleanup.policy lacks delete",
+				"with cleanup.policy=compact,delete it can be trimmed, and its retention applies too"))
+		}
+	}
+	return points, refusal
 }
 
 // trimPoints applies keep to each partition. byTime has the offsets for a rule with a time.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -113,6 +114,11 @@ func (a *app) showPreview(p *admin.Preview) {
 	}
 	for _, warning := range p.Warnings {
 		say("warning: %s", warning)
+	}
+	if p.Refusal != nil && p.NeedsConfirmation() && !a.yes && !a.dryRun { // otherwise the error follows at once
+		for refusal := range strings.SplitSeq(p.Refusal.Error(), "\n") {
+			say("refused: %s", refusal)
+		}
 	}
 	for _, note := range p.Notes {
 		a.note("%s", note)

@@ -447,6 +447,33 @@ func TestPlansRefuse(t *testing.T) {
 	}
 }
 
+// TestPlansRefuseParts: a dry run fails where the change would, and a question names what is left out.
+func TestPlansRefuseParts(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, compacted, "topic create u -p 1 && produce u")
+	s.expect("partition elect u:0,9 --dry-run", cli.ExitNotFound, `^u +0 +not needed\nu +9 +UNKNOWN_TOPIC_OR_PARTITION`)
+	s.expect("topic trim t --all --dry-run", cli.ExitFailed, `\Aottla: trim topic t: POLICY_VIOLATION: its cleanup.policy lacks delete`)
+	trim := "topic trim --from-file " + tempFile(t, "offsets.json", `{"version":1,"partitions":[{"topic":"t","partition":0,"offset":-1},{"topic":"u","partition":0,"offset":-1}]}`)
+	s.expect(trim, cli.ExitDone, `up to 3 records of u\nrefused: trim topic t: .*\ndelete 3 records of u\?`, no)
+	s.expect(trim+" --yes", cli.ExitFailed, `RECORDS\nu +0 +0 +3 +3\n`)
+}
+
+// TestLossInUndescribedTopic: a user who may alter a topic, but not count its records, is asked.
+func TestLossInUndescribedTopic(t *testing.T) {
+	t.Parallel()
+	n := startSecured(t, "file://"+t.TempDir(), "secret", nil)
+	n.expect("", "topic create t -p 1", cli.ExitDone)
+	n.expect("a\n", "produce t", cli.ExitDone)
+	n.expect("x\n", "user create bob --password-stdin", cli.ExitDone)
+	n.expect("", "acl create --allow-principal bob --operation AlterConfigs --topic t", cli.ExitDone)
+	bob := n.as("bob", "x")
+	testnode.Await(t, "bob's ACL", func() bool {
+		code, _ := bob.run("", "config set topic t retention.ms=9d --dry-run")
+		return code == cli.ExitDone
+	})
+	bob.expect("", "config set topic t retention.ms=1m", cli.ExitUsage, "DATA LOSS: .*the number of records is unknown")
+}
+
 // TestResetEndsWhereItWasPreviewed: records that come before the confirmation are not skipped.
 func TestResetEndsWhereItWasPreviewed(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/humanize"
 )
 
 var trimListing = listing[admin.Trimmed]{
@@ -21,7 +20,7 @@ var trimListing = listing[admin.Trimmed]{
 		{title: "PARTITION", right: true, cell: func(t admin.Trimmed) string { return number(t.Partition) }},
 		{title: "START", right: true, cell: func(t admin.Trimmed) string { return offset(t.Before) }},
 		{title: "NEW START", right: true, cell: func(t admin.Trimmed) string { return offset(t.After) }},
-		{title: "RECORDS", right: true, cell: func(t admin.Trimmed) string { return humanize.Count(t.After - t.Before) }},
+		{title: "RECORDS", right: true, cell: func(t admin.Trimmed) string { return offset(t.After - t.Before) }}, // negative if the trim has failed
 	},
 	name:  func(t admin.Trimmed) string { return fmt.Sprintf("%s-%d", t.Topic, t.Partition) },
 	empty: "nothing to delete",
