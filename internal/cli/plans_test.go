@@ -447,7 +447,7 @@ func TestPlansRefuse(t *testing.T) {
 	}
 }
 
-// TestPlansRefuseParts: a dry run fails where the change would, and a question names what is left out.
+// TestPlansRefuseParts: a dry run fails where the change would, and a question names the refusals.
 func TestPlansRefuseParts(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, compacted, "topic create u -p 1 && produce u")
