@@ -46,7 +46,7 @@ func TestEmbeddedLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := files(t, temporary); len(found) == 0 {
+	if found, _ := filepath.Glob(filepath.Join(temporary, "*", "data", "meta.properties")); len(found) == 0 {
 		t.Error("the broker keeps its data elsewhere than in the temporary directory, so this test shows nothing")
 	}
 	produceOne(t, b)

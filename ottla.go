@@ -9,17 +9,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/tempdir"
 	"ottla/internal/base/vfs"
 	"ottla/internal/config"
 	"ottla/internal/console"
@@ -64,10 +63,12 @@ type Sources struct {
 
 // A Broker is a running node.
 type Broker struct {
-	node      *node.Node
-	console   *console.Server // nil if it is off
-	config    *config.Config
-	temporary string // a directory that Close removes, or empty
+	node    *node.Node
+	console *console.Server // nil if it is off
+	config  *config.Config
+	// removeTemporary removes the data if it is temporary. The node keeps the Broker, and so this
+	// function, through its OnOpened: the directory stays locked even if the caller drops the Broker.
+	removeTemporary func() error
 }
 
 // Start starts a node and returns when it serves clients. The node is then registered and unfenced,
@@ -76,7 +77,7 @@ type Broker struct {
 //
 // Errors name the key, directory or address at fault. The caller ends the node with [Broker.Close].
 func Start(ctx context.Context, c Config) (*Broker, error) {
-	b := &Broker{}
+	b := &Broker{removeTemporary: func() error { return nil }}
 	if err := b.configure(c); err != nil {
 		return nil, err
 	}
@@ -108,10 +109,11 @@ func (b *Broker) configure(c Config) (err error) {
 		properties["log.dirs"] = c.Dir
 	}
 	if properties["log.dirs"] == "" && properties["log.dir"] == "" {
-		if b.temporary, err = os.MkdirTemp("", "ottla-"); err != nil {
-			return fmt.Errorf("make a temporary data directory: %w", err)
+		var temporary string
+		if temporary, b.removeTemporary, err = tempdir.Make(); err != nil {
+			return err
 		}
-		properties["log.dirs"] = filepath.Join(b.temporary, "data")
+		properties["log.dirs"] = filepath.Join(temporary, "data")
 		if _, set := properties["ottla.acks.durable"]; !set {
 			properties["ottla.acks.durable"] = "false"
 		}
@@ -284,11 +286,4 @@ func (b *Broker) Close() error {
 		err = b.console.Close()
 	}
 	return errors.Join(err, b.node.Close(), b.removeTemporary())
-}
-
-func (b *Broker) removeTemporary() error {
-	if b.temporary == "" {
-		return nil
-	}
-	return os.RemoveAll(b.temporary)
 }

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/base/sleep"
+	"ottla/internal/base/tempdir"
 	"ottla/internal/node"
 	"ottla/internal/tempcluster/faults"
 )
@@ -44,11 +45,12 @@ type Options struct {
 type Cluster struct {
 	Faults *faults.Injector
 
-	dir     *dir
-	members []*member
-	client  *kgo.Client
-	admin   *kadm.Client
-	turn    sync.Mutex // held while nodes are killed or started
+	dir       string
+	removeDir func() error
+	members   []*member
+	client    *kgo.Client
+	admin     *kadm.Client
+	turn      sync.Mutex // held while nodes are killed or started
 }
 
 // Start returns a cluster whose nodes all serve. The caller must close it.
@@ -56,11 +58,11 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes = cmp.Or(o.Nodes, 1); o.Nodes < 0 || o.Nodes > MaxNodes {
 		return nil, fmt.Errorf("a cluster has 1 to %d nodes, not %d", MaxNodes, o.Nodes)
 	}
-	dir, err := makeDir()
+	dir, removeDir, err := tempdir.Make()
 	if err != nil {
-		return nil, fmt.Errorf("make a temporary directory: %w", err)
+		return nil, err
 	}
-	c := &Cluster{Faults: new(faults.Injector), dir: dir}
+	c := &Cluster{Faults: new(faults.Injector), dir: dir, removeDir: removeDir}
 	if err := c.start(ctx, o); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -115,7 +117,7 @@ func (c *Cluster) Close() error {
 	for _, m := range c.members {
 		m.releasePorts()
 	}
-	return c.dir.remove()
+	return c.removeDir()
 }
 
 func killAll(members []*member) {
@@ -197,7 +199,7 @@ func (c *Cluster) RegistryURLs() (urls []string) {
 }
 
 // Dir returns the directory with the data of all nodes.
-func (c *Cluster) Dir() string { return c.dir.path }
+func (c *Cluster) Dir() string { return c.dir }
 
 // Running returns the nodes that have not been killed.
 func (c *Cluster) Running() (nodes []*node.Node) {

@@ -80,7 +80,7 @@ func (c *Cluster) placement(m *member) map[string]string {
 			voters = append(voters, fmt.Sprintf("%d@%s", v.id, v.controller.address))
 		}
 	}
-	data := filepath.Join(c.dir.path, "node-"+id)
+	data := filepath.Join(c.dir, "node-"+id)
 	return map[string]string{
 		"node.id": id, "process.roles": roles, "listeners": listeners, "advertised.listeners": advertised,
 		"inter.broker.listener.name": "INTERNAL", "controller.listener.names": "CONTROLLER", "controller.quorum.voters": strings.Join(voters, ","),
