@@ -1,7 +1,6 @@
 package objstore_test
 
 import (
-	"context"
 	"errors"
 	"io"
 	"path/filepath"
@@ -16,36 +15,7 @@ import (
 
 func TestAcceptance(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { stores.Acceptance(t, objstore.NewDirectory(vfs.NewMem(), "/cold")) })
-	t.Run("directory", func(t *testing.T) { stores.Acceptance(t, open(t, "file://"+filepath.ToSlash(t.TempDir())+"/")) })
-}
-
-func open(t *testing.T, address string) objstore.Store {
-	t.Helper()
-	store, err := objstore.Open(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return store
-}
-
-func get(ctx context.Context, s objstore.Store, name string, off, n int64) ([]byte, error) {
-	r, err := s.Get(ctx, name, off, n)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(r)
-	return data, errors.Join(err, r.Close())
-}
-
-func list(t *testing.T, s objstore.Store, prefix string) (names []string) {
-	t.Helper()
-	for o, err := range s.List(t.Context(), prefix) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		names = append(names, o.Name)
-	}
-	return names
+	t.Run("directory", func(t *testing.T) { stores.Acceptance(t, stores.Open(t, "file://"+filepath.ToSlash(t.TempDir())+"/")) })
 }
 
 // What is left of an upload whose process was killed goes with the object.
@@ -87,7 +57,7 @@ func TestPutWithoutRoom(t *testing.T) {
 			t.Errorf("%v fails: %v after %d tries", kind, err, tries)
 		}
 		disk.Inject(nil)
-		if got := list(t, s, ""); got != nil {
+		if got := stores.List(t, s, ""); got != nil {
 			t.Errorf("%v fails: found %v", kind, got)
 		}
 	}
@@ -113,7 +83,7 @@ func TestPutWritesOutInPieces(t *testing.T) {
 	if most > 256<<10 {
 		t.Errorf("%d bytes were dirty at once", most)
 	}
-	if got, err := get(t.Context(), s, "a", 0, int64(len(object))); err != nil || string(got) != object {
+	if got, err := stores.Get(t.Context(), s, "a", 0, int64(len(object))); err != nil || string(got) != object {
 		t.Errorf("read %d bytes of %d, with error %v", len(got), len(object), err)
 	}
 }
@@ -171,14 +141,14 @@ func TestOverlappingPutsLeaveWholeObjects(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if got, err := get(t.Context(), other, "a", 0, 4); string(got) != "2222" {
+		if got, err := stores.Get(t.Context(), other, "a", 0, 4); string(got) != "2222" {
 			t.Errorf("during a Put the object is %q, %v", got, err)
 		}
 	}}
 	if err := one.Put(t.Context(), "a", data, 2); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := get(t.Context(), other, "a", 0, 2); string(got) != "11" {
+	if got, err := stores.Get(t.Context(), other, "a", 0, 2); string(got) != "11" {
 		t.Errorf("after the Put the object is %q, %v", got, err)
 	}
 }

@@ -134,7 +134,7 @@ func TestFetchBeyondTheEnd(t *testing.T) {
 		w.write("r", topic, "x")
 		w.awaitInSync("r", 2)
 		p := w.partitionOf("r")
-		leader, follower := w.nodes[p.Leader-1], w.nodes[4-p.Leader] // they are nodes 2 and 3
+		leader, follower := w.leaderAndFollower("r")
 		follower.vanish()
 		if err := w.writeOnce(leader, topic, "y"); !errors.Is(err, kerr.RequestTimedOut) {
 			t.Errorf("without the follower a write ended with %v", err)
@@ -169,7 +169,7 @@ func TestFetchWithAnotherBrokerEpoch(t *testing.T) {
 		w.write("r", topic, "x")
 		w.awaitInSync("r", 2)
 		p := w.partitionOf("r")
-		leader, follower := w.nodes[p.Leader-1], w.nodes[4-p.Leader] // they are nodes 2 and 3
+		leader, follower := w.leaderAndFollower("r")
 		follower.vanish()
 		written := make(chan error)
 		go func() { written <- w.writeOnce(leader, topic, "y") }()

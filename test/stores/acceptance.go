@@ -42,12 +42,12 @@ func testPutAndGet(t *testing.T, s objstore.Store) {
 	put(t, s, "topic/0/small", []byte("old"))
 	put(t, s, "topic/0/small", []byte("newer"))
 	for _, part := range [][2]int64{{0, 1}, {0, int64(len(large))}, {16<<20 - 1, 2}, {33 << 20, 5}} {
-		got, err := get(t.Context(), s, "topic/0/large", part[0], part[1])
+		got, err := Get(t.Context(), s, "topic/0/large", part[0], part[1])
 		if err != nil || !bytes.Equal(got, large[part[0]:part[0]+part[1]]) {
 			t.Errorf("%d bytes from %d: %d others, %v", part[1], part[0], len(got), err)
 		}
 	}
-	if got, err := get(t.Context(), s, "topic/0/small", 0, 5); string(got) != "newer" || err != nil {
+	if got, err := Get(t.Context(), s, "topic/0/small", 0, 5); string(got) != "newer" || err != nil {
 		t.Errorf("after a second Put: %q, %v", got, err)
 	}
 	for o, err := range s.List(t.Context(), "topic/0/large") {
@@ -59,13 +59,13 @@ func testPutAndGet(t *testing.T, s objstore.Store) {
 
 func testGetBeyondTheEnd(t *testing.T, s objstore.Store) {
 	put(t, s, "short", []byte("12345"))
-	if got, err := get(t.Context(), s, "short", 3, 4); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if got, err := Get(t.Context(), s, "short", 3, 4); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("4 of 2 bytes: %q, %v", got, err)
 	}
-	if _, err := get(t.Context(), s, "short", 9, 1); err == nil {
+	if _, err := Get(t.Context(), s, "short", 9, 1); err == nil {
 		t.Error("a byte behind the end was read")
 	}
-	if _, err := get(t.Context(), s, "missing", 0, 1); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := Get(t.Context(), s, "missing", 0, 1); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a missing object: %v", err)
 	}
 }
@@ -78,7 +78,7 @@ func testList(t *testing.T, s objstore.Store) {
 	for prefix, want := range map[string][]string{
 		"": names, "a": names[:5], "a/": names[1:4], "a/2": names[2:4], "a/2/": names[2:3], "c/": nil, "b/": nil,
 	} {
-		if diff := cmp.Diff(want, list(t, s, prefix)); diff != "" {
+		if diff := cmp.Diff(want, List(t, s, prefix)); diff != "" {
 			t.Errorf("with prefix %q (-want +got)\n%s", prefix, diff)
 		}
 	}
@@ -101,7 +101,7 @@ func testDelete(t *testing.T, s objstore.Store) {
 			t.Fatal(err)
 		}
 	}
-	if got := list(t, s, ""); !slices.Equal(got, []string{"a/b/d"}) {
+	if got := List(t, s, ""); !slices.Equal(got, []string{"a/b/d"}) {
 		t.Errorf("left are %v", got)
 	}
 }
@@ -117,7 +117,7 @@ func testPutIsCutOff(t *testing.T, s objstore.Store) {
 	if err := s.Put(ctx, "canceled", brokenAt{1 << 30, nil}, 33<<20); !errors.Is(err, context.Canceled) {
 		t.Errorf("the error is %v", err)
 	}
-	if got := list(t, s, ""); got != nil {
+	if got := List(t, s, ""); got != nil {
 		t.Errorf("found %v", got)
 	}
 }
@@ -160,7 +160,7 @@ func testManyObjects(t *testing.T, s objstore.Store) {
 		put(t, s, want[i], []byte("1"))
 	}
 	slices.Sort(want)
-	if diff := cmp.Diff(want, list(t, s, "many")); diff != "" {
+	if diff := cmp.Diff(want, List(t, s, "many")); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
@@ -177,7 +177,18 @@ func put(t *testing.T, s objstore.Store, name string, data []byte) {
 	})
 }
 
-func get(ctx context.Context, s objstore.Store, name string, off, n int64) ([]byte, error) {
+// Open returns the store at an address.
+func Open(t *testing.T, address string) objstore.Store {
+	t.Helper()
+	s, err := objstore.Open(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// Get returns n bytes of an object, from off on.
+func Get(ctx context.Context, s objstore.Store, name string, off, n int64) ([]byte, error) {
 	r, err := s.Get(ctx, name, off, n)
 	if err != nil {
 		return nil, err
@@ -186,7 +197,8 @@ func get(ctx context.Context, s objstore.Store, name string, off, n int64) ([]by
 	return data, errors.Join(err, r.Close())
 }
 
-func list(t *testing.T, s objstore.Store, prefix string) (names []string) {
+// List returns the sorted names that [objstore.Store.List] yields.
+func List(t *testing.T, s objstore.Store, prefix string) (names []string) {
 	t.Helper()
 	for o, err := range s.List(t.Context(), prefix) {
 		if err != nil {

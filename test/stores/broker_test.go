@@ -62,7 +62,7 @@ func testBroker(t *testing.T, ottla, url string, store objstore.Store) {
 	command("", "config set topic expired retention.ms=1 --yes")
 	command("", "topic delete deleted --yes")
 	eventually(t, func() error {
-		if left := append(segmentObjects(t, store, "expired"), list(t, store, "deleted")...); len(left) > 0 {
+		if left := append(segmentObjects(t, store, "expired"), List(t, store, "deleted")...); len(left) > 0 {
 			return fmt.Errorf("the store still has %v", left)
 		}
 		return nil
@@ -87,5 +87,5 @@ func startBroker(t *testing.T, ottla, url string) (logDir string) {
 
 // segmentObjects lists the objects of a topic's segments, whose names begin with an offset.
 func segmentObjects(t *testing.T, store objstore.Store, topic string) []string {
-	return slices.DeleteFunc(list(t, store, topic), func(name string) bool { return !strings.Contains(name, "/0/0") })
+	return slices.DeleteFunc(List(t, store, topic), func(name string) bool { return !strings.Contains(name, "/0/0") })
 }

@@ -29,12 +29,11 @@ func TestServers(t *testing.T) {
 	for _, kind := range servers {
 		t.Run(kind.name, func(t *testing.T) {
 			s := kind.start(t)
-			store, err := objstore.Open(s.url)
-			must(t, err)
+			store := Open(t, s.url)
 			t.Run("acceptance", func(t *testing.T) { Acceptance(t, store) })
 			t.Run("check", func(t *testing.T) {
 				testCheck(t, ottla, s.url, false)
-				if left := list(t, store, ""); left != nil {
+				if left := List(t, store, ""); left != nil {
 					t.Errorf("tier check left %v", left)
 				}
 			})
@@ -58,9 +57,8 @@ func TestOwnStore(t *testing.T) {
 	if os.Getenv("STORE") == "" {
 		t.Skip("STORE is not set")
 	}
-	store, err := objstore.Open(os.Getenv("STORE"))
-	must(t, err)
-	if found := list(t, store, ""); found != nil {
+	store := Open(t, os.Getenv("STORE"))
+	if found := List(t, store, ""); found != nil {
 		t.Fatalf("the store has %d objects: give the test a prefix of its own", len(found))
 	}
 	Acceptance(t, store)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/objstore"
+	"ottla/test/stores"
 	"ottla/test/testenv"
 )
 
@@ -54,7 +55,7 @@ func TestCheckFindsDefects(t *testing.T) {
 			if _, err := objstore.Check(t.Context(), s); err == nil || !strings.HasPrefix(err.Error(), step+": ") {
 				t.Errorf("the error is %v", err)
 			}
-			if left := list(t, s, ""); left != nil && step != "delete" {
+			if left := stores.List(t, s, ""); left != nil && step != "delete" {
 				t.Errorf("left are %v", left)
 			}
 		})

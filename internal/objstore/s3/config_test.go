@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"ottla/internal/objstore/s3"
+	"ottla/test/stores"
 )
 
 // setFile writes a file, and puts its path into an environment variable.
@@ -42,7 +43,7 @@ func TestEndpointSelection(t *testing.T) {
 		isolate(t)
 		setenv(t, strings.Fields(test.env)...)
 		setFile(t, "AWS_CONFIG_FILE", test.profile)
-		if got, err := s3.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"+test.parameters)); got != test.want || err != nil {
+		if got, err := s3.HostOf(t.Context(), stores.Open(t, "s3://cold?region=us-west-2"+test.parameters)); got != test.want || err != nil {
 			t.Errorf("%+v: got %s, %v", test, got, err)
 		}
 	}
@@ -50,19 +51,19 @@ func TestEndpointSelection(t *testing.T) {
 
 func TestConfiguredEndpointWithAPath(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", startS3(t, nil).URL+"/v1")
-	_, err := s3.HostOf(t.Context(), open(t, "s3://cold?region=us-west-2"))
+	_, err := s3.HostOf(t.Context(), stores.Open(t, "s3://cold?region=us-west-2"))
 	wantError(t, err, "AWS_ENDPOINT_URL", "has the path /v1")
 }
 
 func TestConfiguredRegion(t *testing.T) {
 	m := startS3(t, nil)
 	address := "s3://cold?endpoint=" + m.URL
-	m.wantSigned(t, open(t, address), "/us-east-1/")
+	m.wantSigned(t, stores.Open(t, address), "/us-east-1/")
 	setFile(t, "AWS_CONFIG_FILE", "[default]\nregion = eu-west-1\n")
-	m.wantSigned(t, open(t, address), "/eu-west-1/")
+	m.wantSigned(t, stores.Open(t, address), "/eu-west-1/")
 	t.Setenv("AWS_REGION", "eu-west-2")
-	m.wantSigned(t, open(t, address), "/eu-west-2/")
-	m.wantSigned(t, open(t, address+"&region=eu-west-3"), "/eu-west-3/")
+	m.wantSigned(t, stores.Open(t, address), "/eu-west-2/")
+	m.wantSigned(t, stores.Open(t, address+"&region=eu-west-3"), "/eu-west-3/")
 }
 
 func TestBucketOutsideTheConfiguredRegion(t *testing.T) {
@@ -81,7 +82,7 @@ func TestBucketOutsideTheConfiguredRegion(t *testing.T) {
 			return refuse(w, r, 403, "SignatureDoesNotMatch")
 		})
 		t.Setenv("AWS_REGION", "us-west-2")
-		m.wantSigned(t, open(t, "s3://cold?endpoint="+m.URL), "/eu-north-1/")
+		m.wantSigned(t, stores.Open(t, "s3://cold?endpoint="+m.URL), "/eu-north-1/")
 		if redirects {
 			wantError(t, write(t, m.open(t, ""), 1), "region=us-east-1, but the service names eu-north-1")
 		}
@@ -122,7 +123,7 @@ func TestUnknownRegion(t *testing.T) {
 		"region=us-east-1":                                    "cold.s3.us-east-1.amazonaws.com",
 		"region=cn-north-1":                                   "cold.s3.cn-north-1.amazonaws.com.cn",
 	} {
-		if got := fmt.Sprintln(s3.HostOf(t.Context(), open(t, "s3://cold?"+query))); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(s3.HostOf(t.Context(), stores.Open(t, "s3://cold?"+query))); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/rclone/gofakes3/s3mem"
 
 	"ottla/internal/objstore"
+	"ottla/test/stores"
 )
 
 // isolate replaces the user's AWS configuration with the key "test", and disables the metadata
@@ -82,7 +83,7 @@ func startS3(t *testing.T, intercept interceptor) *mockS3 {
 
 // open opens a store in the bucket. parameters is empty or begins with &.
 func (m *mockS3) open(t *testing.T, parameters string) objstore.Store {
-	return open(t, "s3://cold/some/prefix?region=us-east-1&endpoint="+m.URL+parameters)
+	return stores.Open(t, "s3://cold/some/prefix?region=us-east-1&endpoint="+m.URL+parameters)
 }
 
 // requests returns the requests so far that had the method.

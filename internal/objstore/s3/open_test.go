@@ -2,7 +2,6 @@ package s3_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -19,35 +18,6 @@ import (
 func init() { objstore.Register("s3", s3.Open) }
 
 func TestAcceptance(t *testing.T) { stores.Acceptance(t, startS3(t, nil).open(t, "")) }
-
-func open(t *testing.T, address string) objstore.Store {
-	t.Helper()
-	store, err := objstore.Open(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return store
-}
-
-func get(ctx context.Context, s objstore.Store, name string, off, n int64) ([]byte, error) {
-	r, err := s.Get(ctx, name, off, n)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(r)
-	return data, errors.Join(err, r.Close())
-}
-
-func list(t *testing.T, s objstore.Store, prefix string) (names []string) {
-	t.Helper()
-	for o, err := range s.List(t.Context(), prefix) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		names = append(names, o.Name)
-	}
-	return names
-}
 
 func TestOpenRefuses(t *testing.T) {
 	for address, want := range map[string]string{
@@ -84,7 +54,7 @@ func TestAnswerStalls(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if _, err := get(ctx, s, "a", 0, 10); err == nil || ctx.Err() != nil {
+	if _, err := stores.Get(ctx, s, "a", 0, 10); err == nil || ctx.Err() != nil {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -12,12 +12,13 @@ import (
 	"go.uber.org/goleak"
 
 	"ottla/internal/objstore/transfer"
+	"ottla/test/stores"
 )
 
 const threeParts = 2*transfer.PartBytes + 1
 
 func TestErrorsSayWhatToDo(t *testing.T) {
-	s := open(t, "s3://other?region=us-east-1&endpoint="+startS3(t, nil).URL)
+	s := stores.Open(t, "s3://other?region=us-east-1&endpoint="+startS3(t, nil).URL)
 	wantError(t, write(t, s, 1), "there is no bucket other: create it")
 }
 
@@ -140,7 +141,7 @@ func TestServerSideEncryption(t *testing.T) {
 func TestEndpointMayEndInTheBucket(t *testing.T) {
 	m := startS3(t, nil)
 	for _, path := range []string{"/", "/cold"} {
-		if r := m.wantSigned(t, open(t, "s3://cold/p?endpoint="+m.URL+path), "=test/"); !strings.HasPrefix(r.URL.Path, "/cold/p/") {
+		if r := m.wantSigned(t, stores.Open(t, "s3://cold/p?endpoint="+m.URL+path), "=test/"); !strings.HasPrefix(r.URL.Path, "/cold/p/") {
 			t.Errorf("%s: wrote to %s", path, r.URL.Path)
 		}
 	}
@@ -151,7 +152,7 @@ func TestFolderMarkerIsNoObject(t *testing.T) {
 		_, _ = io.WriteString(w, "<ListBucketResult><Contents><Key>a/</Key></Contents><Contents><Key>a/b</Key></Contents></ListBucketResult>")
 		return true
 	}).open(t, "")
-	if got := list(t, s, "a/"); len(got) != 1 || !strings.HasPrefix(got[0], "a/b") {
+	if got := stores.List(t, s, "a/"); len(got) != 1 || !strings.HasPrefix(got[0], "a/b") {
 		t.Errorf("the store lists %q", got)
 	}
 }
