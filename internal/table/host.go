@@ -16,7 +16,6 @@ import (
 // error that their methods do not document is temporary: the engine reports it, and tries later.
 type Host struct {
 	ClusterID string
-	NodeID    int32
 	Memory    int64 // bytes, for all tables together
 
 	Log        Log

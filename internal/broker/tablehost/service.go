@@ -88,7 +88,7 @@ func New(o Options) *Service {
 func (s *Service) host() table.Host {
 	v := s.o.View
 	h := table.Host{
-		ClusterID: v.ClusterID, NodeID: v.NodeID, Memory: capacity.Tables.Limit(v.Static, v.MemoryLimit()),
+		ClusterID: v.ClusterID, Memory: capacity.Tables.Limit(v.Static, v.MemoryLimit()),
 		Log: topicLog{&s.o}, Controller: s.controller, Stores: s.stores, HTTP: s.http, Logger: s.o.Logger,
 	}
 	if s.o.Schemas != nil {
