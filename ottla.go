@@ -67,7 +67,7 @@ type Broker struct {
 	console *console.Server // nil if it is off
 	config  *config.Config
 	// removeTemporary removes the data if it is temporary. The node keeps the Broker, and so this
-	// function, through its OnOpened: the directory stays locked even if the caller drops the Broker.
+	// function, through its OnOpened: the directory stays locked even if the caller drops it.
 	removeTemporary func() error
 }
 
