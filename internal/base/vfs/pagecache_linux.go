@@ -51,7 +51,7 @@ func (o *osFile) Forget(off, n int64) {
 }
 
 // probes are the ways to ask the page cache, the best first. The last cannot tell.
-var probes = [...]func(fd int, off, n int64) error{countCached, probeEnds, func(int, int64, int64) error { return nil }}
+var probes = [...]func(fd int, off, n int64) error{countCached, countMapped, func(int, int64, int64) error { return nil }}
 
 // Cached implements [File].
 func (o *osFile) Cached(off, n int64) bool {
@@ -62,7 +62,7 @@ func (o *osFile) Cached(off, n int64) bool {
 func countCached(fd int, off, n int64) error {
 	cached, page := cachedPages(fd, off, n), int64(os.Getpagesize())
 	if cached < 0 {
-		return probeEnds(fd, off, n)
+		return countMapped(fd, off, n)
 	}
 	if cached <= (off+n-1)/page-off/page {
 		return unix.EAGAIN
@@ -79,22 +79,8 @@ func cachedPages(fd int, off, n int64) int64 {
 	return int64(stat.Cache)
 }
 
-// probeEnds is countCached by the first and the last byte. It is the second choice, since the probe
-// itself starts a read on later kernels.
-func probeEnds(fd int, off, n int64) error {
-	var b [1]byte
-	for _, at := range [...]int64{off + n - 1, off} {
-		switch _, err := unix.Preadv2(fd, [][]byte{b[:]}, at, unix.RWF_NOWAIT); err {
-		case unix.EAGAIN:
-			return err
-		case unix.EOPNOTSUPP: // as on overlayfs
-			return countMapped(fd, off, n)
-		}
-	}
-	return nil
-}
-
-// countMapped is countCached by a mapping, which on overlayfs is one of the underlying file.
+// countMapped is countCached by a mapping, which takes three system calls. It also works on
+// overlayfs, where the mapping is one of the underlying file.
 func countMapped(fd int, off, n int64) error {
 	page := int64(os.Getpagesize())
 	mapped, err := unix.Mmap(fd, off/page*page, int(off%page+n), unix.PROT_READ, unix.MAP_SHARED)
