@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/config"
 )
 
 func (a *app) configs() *cobra.Command {
@@ -99,12 +100,13 @@ func (a *app) configGet() *cobra.Command {
 				return err
 			}
 			for _, key := range keys {
-				if !slices.ContainsFunc(settings, func(s admin.Setting) bool { return s.Key == key }) {
-					near := admin.NearKey(r.Kind, key)
-					if near != "" {
-						near = "; " + near
-					}
-					return usagef("%s has no key %s%s", r, key, near)
+				switch {
+				case slices.ContainsFunc(settings, func(s admin.Setting) bool { return s.Key == key }):
+				case r.Kind == kmsg.ConfigResourceTypeBroker && r.Name == "" && config.Find(r.Kind, key) != nil:
+					// The cluster describes only what is set. Each broker has its own default.
+					settings = append(settings, admin.Setting{Resource: r.String(), Key: key, Source: "default", Synonyms: []string{}})
+				default:
+					return usagef("%s", strings.TrimSuffix(fmt.Sprintf("%s has no key %s; %s", r, key, admin.NearKey(r.Kind, key)), "; "))
 				}
 			}
 			if !all && len(keys) == 0 {
@@ -134,7 +136,7 @@ func (a *app) configSet() *cobra.Command {
 	return a.leaf(leaf{
 		use: "set RESOURCE KEY=VALUE…", short: "Alter the dynamic configuration, without a restart: " + resourceUsage + ".",
 		example: "ottla config set topic hello retention.ms=30d\nottla config set topic 'cdc.*' min.insync.replicas=2 --dry-run\n" +
-			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 log.cleaner.threads=2\n" +
+			"ottla config set cluster log.retention.ms=7d min.insync.replicas=2\nottla config set broker 1 num.replica.fetchers=2\n" +
 			"ottla config set broker-loggers 1 quorum=DEBUG   # until the broker stops; config get lists the loggers",
 		args: cobra.MinimumNArgs(2), complete: a.completeResource, result: []admin.Change{},
 		flags: a.changes,
