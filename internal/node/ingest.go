@@ -29,7 +29,9 @@ func (b *brokerRole) startIngest(ctx context.Context) (service, error) {
 	handler := ingest.New(ingest.Options{
 		View: n.view, Authenticate: listener.authenticate, NewProducerID: b.ProducerIDs.Next,
 		MayWrite: func(ctx context.Context, topic string) bool { return n.authorizer.AllowsTopic(ctx, auth.Write, topic) },
-		CallHere: n.listeners.Server.Call, CallBroker: n.peers.CallBroker, MaxBytes: c.Int("socket.request.max.bytes"),
+		CallHere: n.listeners.Server.Call, CallBroker: n.peers.CallBroker,
+		// A request may overdraw the budget, and takes up to five times its body.
+		MaxBytes: min(c.Int("socket.request.max.bytes"), int(n.view.MemoryLimit()/16)),
 		// A budget of its own, so that slow senders of bodies hold up no Kafka client.
 		Memory: transport.NewBudget(capacity.Requests.Limit(c, n.view.MemoryLimit()) / 4),
 	})

@@ -176,7 +176,7 @@ func (q *request) receive(w http.ResponseWriter, r *http.Request) *failure {
 }
 
 func (q *request) failTooLarge() *failure {
-	return fail(tooLarge, "A request may have %d records and %d bytes (socket.request.max.bytes). Split it.", maxRecords, q.o.MaxBytes)
+	return fail(tooLarge, "A request may have %d records and %d bytes (socket.request.max.bytes, or a 16th of the broker's memory). Split it.", maxRecords, q.o.MaxBytes)
 }
 
 // parse makes the entries of text.
