@@ -73,7 +73,9 @@ func (p *Produce) unwrap(set []byte) (messages []byte, codec Codec, err error) {
 	}
 	wrapper := kbin.Reader{Src: set[posLength:]}
 	wrapper.Src = wrapper.Span(int(wrapper.Int32()))
-	size, crc, covered := Overhead+len(wrapper.Src), wrapper.Uint32(), wrapper.Src
+	size := Overhead + len(wrapper.Src)
+	crc := wrapper.Uint32()
+	covered := wrapper.Src
 	wrapper.Span(keyPosition(set[posMagic]) - posMagic)
 	wrapper.NullableBytes() // the key
 	messages = wrapper.NullableBytes()
