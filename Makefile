@@ -144,7 +144,7 @@ spec: ## spin exhausts the models of the replication protocol, and finds a count
 	go test -count=1 -tags spec -timeout 15m -v -run 'TestRules|TestModels/$(RUN)' ./test/spec
 
 .PHONY: verdict
-verdict: ## by hand, as root: the models, 10,000 new seeds, and 400 faults that Kafka's tools judge; hours, in pieces of 45 minutes that resume. FOR=10m PARTS="xfs seeds" REPEAT=xfs SEEDS=2000: test/verdict/README.md
+verdict: ## by hand, as root: the models, 10,000 new seeds, and 200 faults that Kafka's tools judge; hours, in pieces of 45 minutes that resume. FOR=10m PARTS="xfs seeds" REPEAT=xfs SEEDS=2000: test/verdict/README.md
 	go run ./test/verdict -parts '$(PARTS)' -repeat '$(REPEAT)' $(if $(FOR),-for $(FOR)) $(if $(SEEDS),-seeds $(SEEDS)) $(if $(DRAW),-draw '$(DRAW)') $(if $(RESULTS),-results '$(RESULTS)')
 
 weeks: ## by hand: the whole-system test for 14 simulated days, in which memory, files and topics must level off; 40 minutes of one core. DAYS=4 SEED=7

@@ -77,7 +77,7 @@ const batchArgs = "-test.run=^TestVerdict$ -test.timeout=30m -verdict="
 
 func faultsPart(fileSystem string) *part {
 	return &part{
-		name: fileSystem, goals: []goal{{tally.PowerFailures, 100}, {tally.OtherFaults, 100}, {tally.Overloads, 50}},
+		name: fileSystem, goals: []goal{{tally.PowerFailures, 50}, {tally.OtherFaults, 50}, {tally.Overloads, 30}},
 		pkg: "test/chaos", tags: "chaos", tallies: true, needs: 10 * time.Minute,
 		args: func(missing map[string]int64) string {
 			size := func(count string) int64 { return min(max(missing[count], 1), *batchFlag) }

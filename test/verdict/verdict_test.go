@@ -38,7 +38,7 @@ func expect(t *testing.T, r results, p *part, want state, due bool, missing coun
 
 func TestFaultsStartOverAfterViolation(t *testing.T) {
 	r, p := results{}, faultsPart("xfs")
-	half := counts{tally.PowerFailures: 50, tally.OtherFaults: 50, tally.Overloads: 25}
+	half := counts{tally.PowerFailures: 25, tally.OtherFaults: 25, tally.Overloads: 15}
 	r.add(p, unitOf(half))
 	expect(t, r, p, incomplete, true, half)
 	r.add(p, unitOf(nil, "a loss"))
@@ -49,7 +49,7 @@ func TestFaultsStartOverAfterViolation(t *testing.T) {
 	expect(t, r, p, incomplete, true, half)
 	r.add(p, unitOf(half))
 	expect(t, r, p, passed, false, nil)
-	expectTable(t, r, "xfs passed 2 0 abc power failures of all nodes 100 100", "xfs, round 1, abc: a loss", "verdict: incomplete")
+	expectTable(t, r, "xfs passed 2 0 abc power failures of all nodes 50 50", "xfs, round 1, abc: a loss", "verdict: incomplete")
 }
 
 func expectTable(t *testing.T, r results, texts ...string) {
