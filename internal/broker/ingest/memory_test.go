@@ -1,3 +1,7 @@
+//go:build !race
+
+// With the race detector pools lose what they hold, so that allocations cannot be counted.
+
 package ingest_test
 
 import (
