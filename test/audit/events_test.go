@@ -152,6 +152,7 @@ func TestEventsOfMovesAndUpgrades(t *testing.T) {
 		move()
 		for _, u := range []kadm.FeatureUpdate{{Feature: "share.version", UpgradeType: 2}, {Feature: "share.version", MaxVersionLevel: 1, UpgradeType: 1}} {
 			c.did(c.admin.kadm.UpdateFeatures(ctx, false, u))
+			c.wait(10 * time.Second) // no change waits for its event
 		}
 		const want = "Replicas have moved: 1 partition of orders\nA move of replicas was cancelled: 1 partition of orders\n" +
 			"The cluster is upgraded: share.version from 0 to 1\n"
