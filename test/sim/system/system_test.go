@@ -78,6 +78,9 @@ func TestSystem(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { execute(t, p) })
 		return
 	}
+	if *tallyFlag != "" { // beside the real processes of make verdict, a run may get a tenth of a core
+		runLimit *= 10
+	}
 	first, began := max(*seedFlag, 1), time.Now()
 	if *seedFlag == 0 && *forFlag > 0 {
 		first = uint64(began.UnixMilli())
