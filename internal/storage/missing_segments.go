@@ -168,7 +168,7 @@ func hiddenEnd(f foundSegment, p *segment.Pin, next int64) (end int64, err error
 		w := p.Walk(0, f.size)
 		defer w.Close()
 		for h, _, err := w.Next(); err == nil; h, _, err = w.Next() {
-			end = h.NextOffset()
+			end = max(end, h.NextOffset()) // no CRC has confirmed the header
 		}
 	}
 	if end == indexed.End || end > next { // it is the index that is corrupt

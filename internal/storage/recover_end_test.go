@@ -10,7 +10,7 @@ import (
 )
 
 // TestCorruptEndOfSealedSegment: a start reads only the header of a sealed segment's last batch. No
-// corrupt byte in it may cost the segments that follow.
+// corrupt byte in it may cost the segments that follow, or have other batches taken for missing.
 func TestCorruptEndOfSealedSegment(t *testing.T) {
 	p := admit(t, true, 0)
 	intact, name := p.fs, p.file(0, segment.LogSuffix)
@@ -30,6 +30,11 @@ func TestCorruptEndOfSealedSegment(t *testing.T) {
 			got, err := logs[0].Batch(p.bases[1], nil)
 			if end := logs[0].End().Offset; end != p.end || err != nil || !bytes.Equal(got, p.batches[p.bases[1]/perBatch]) {
 				t.Errorf("byte %d, bit %#x: the log ends at offset %d, want %d; the second segment's error is %v", at, bit, end, p.end, err)
+			}
+			for _, r := range logs[0].Integrity().Ranges {
+				if r.From != p.bases[1]-perBatch || r.To != p.bases[1] {
+					t.Errorf("byte %d, bit %#x: offsets %d to %d count as missing", at, bit, r.From, r.To)
+				}
 			}
 			if err := d.Close(context.Background(), 42, true); err != nil {
 				t.Fatal(err)

@@ -346,8 +346,9 @@ func (p *Pin) endFrom(pos int64) (offset int64, ok bool) {
 	for {
 		h, at, err := w.Next()
 		if err != nil {
-			// Recovery quarantines a segment that this one overlaps, so a CRC must confirm that.
-			return offset, err == io.EOF && (offset <= p.s.next || p.isIntact(pos))
+			// Recovery quarantines a segment that this one overlaps, and reports a gap as missing.
+			// So a CRC must confirm any other end than the next segment's base.
+			return offset, err == io.EOF && (offset == p.s.next || p.isIntact(pos))
 		}
 		offset, pos = h.NextOffset(), at
 	}
