@@ -88,19 +88,19 @@ func (d *directory) readBacklog(ctx context.Context, log *storage.Log, from, to 
 	)
 	done, timeout := make(chan struct{}), time.NewTimer(countTimeout)
 	defer timeout.Stop()
-	go func() {
+	d.set.start(func() {
 		defer close(done)
 		b, err = log.Backlog(from, to)
-	}()
+	})
 	select {
 	case <-done:
 		return b, err == nil
 	case <-timeout.C:
 		d.overdueCounts.Add(1)
-		go func() {
+		d.set.start(func() {
 			<-done
 			d.overdueCounts.Add(-1)
-		}()
+		})
 		return storage.Backlog{}, false
 	}
 }

@@ -120,3 +120,28 @@ func TestBacklogOnStalledDisk(t *testing.T) {
 		f.close(false)
 	})
 }
+
+// A count that is overdue has a segment's file open.
+func TestCloseWaitsForOverdueCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := vfs.NewMem()
+		f := newFixture(t, fsys, nil, "/d")
+		p := f.lead([]int32{1}, []int32{1})
+		f.appendBatch(p, transactional(7, 0, "0"))
+		f.appendMarker(p, 7, true)
+		time.Sleep(time.Minute)
+		fsys.Inject(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead {
+				time.Sleep(2 * countTimeout)
+			}
+			return nil
+		})
+		if got, err := p.Backlog(t.Context(), 0, false); err != nil || !got.RecordsEstimated {
+			t.Fatalf("%+v, %v", got, err)
+		}
+		f.close(false)
+		if open := fsys.OpenFiles(); len(open) > 0 {
+			t.Errorf("these files are open: %v", open)
+		}
+	})
+}
