@@ -18,6 +18,8 @@ import (
 	"ottla/internal/observe/health"
 	"ottla/internal/quorum"
 	"ottla/internal/record"
+	"ottla/internal/storage"
+	"ottla/internal/storage/journal"
 )
 
 // damageUsage lists the arguments that all damage has:
@@ -294,8 +296,32 @@ func losePartition(r *run, s step) {
 			return ""
 		}
 		must(m.disk.RemoveAll(dir))
+		if !remembersRecords(m.disk, dir) {
+			r.history.update(func() { r.history.undetectable = true })
+			return dir + " is gone without a trace"
+		}
 		return dir + " is gone"
 	})
+}
+
+// remembersRecords reports whether the recovery points or the journal of a log directory say that
+// a partition's directory had records. Before the first checkpoint neither may, and the disk then
+// looks like a copy from before the partition was created.
+func remembersRecords(disk *vfs.Mem, dir string) bool {
+	logDir, name := path.Split(dir)
+	points, _ := storage.ReadOffsetFile(disk, logDir+"recovery-point-offset-checkpoint") // a corrupt one says nothing
+	for tp, offset := range points {
+		if tp.String() == name && offset > 0 {
+			return true
+		}
+	}
+	file, err := disk.Open(logDir + "ottla-journal")
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	contents, _ := journal.Read(file)
+	return slices.ContainsFunc(contents.Entries, func(e journal.Stored) bool { return e.Log == name })
 }
 
 // emptyDisk replaces all disks of a node with new ones.

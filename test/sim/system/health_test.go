@@ -301,7 +301,7 @@ func (c *client) noteAttempt(a attempt, began time.Time, err error) {
 		}
 		return
 	}
-	if s.attempt != a || began.Sub(s.last) > longestPause {
+	if s.attempt != a || began.Sub(s.last) > longestPause || slices.ContainsFunc(c.machines, (*machine).outlastsClients) {
 		*s = standstill{attempt: a, since: began}
 	}
 	s.last = time.Now()

@@ -51,3 +51,11 @@ func (m *machine) preempt() {
 		_ = sleep.For(context.Background(), delay) // this context does not end
 	}
 }
+
+// outlastsClients reports whether the node's work advances, but too slowly for the test's clients.
+// The first write of a transaction is preempted twice: at its coordinator, and at the partition.
+func (m *machine) outlastsClients() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.preempts, func(p *preemption) bool { return p.every == 1 && 2*p.delay > requestTimeout })
+}

@@ -32,6 +32,7 @@ type execution struct {
 	// watchers are the clients that look at mirrors until stepsEnded is set.
 	watchers   sync.WaitGroup
 	calmEnds   sync.Once // see checkCalm
+	formed     time.Time // when all nodes were first in service; zero if the steps began before
 	stepsEnded atomic.Bool
 
 	mu        sync.Mutex
@@ -85,6 +86,7 @@ func execute(t *testing.T, p plan) {
 	first := x.runs[0]
 	if !p.cluster.bool("forming") {
 		first.awaitFirstStart()
+		x.formed = time.Now()
 	}
 	for _, spec := range p.topics {
 		first.topics[spec.text("name")] = newTopic(first, spec)
