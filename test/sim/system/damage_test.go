@@ -171,6 +171,9 @@ func corrupt(r *run, s step) {
 				r.history.update(func() { p.corruptEpochs = append(p.corruptEpochs, base) })
 			}
 		}
+		if placeInLastBatch(m.disk, name, data, at) >= 0 && !m.stoppedCleanly { // it may pass for a torn write, see harm.tail
+			r.history.update(func() { r.history.undetectable = true })
+		}
 		data[at] ^= bit
 		if s.text("file") == "header" && !m.addSegmentDamage(segmentDamage{path: name, at: at, flippedTo: data[at]}) {
 			return ""
@@ -188,13 +191,19 @@ func corrupt(r *run, s step) {
 // of its log's last batch.
 func isLastEpoch(disk *vfs.Mem, name string, data []byte, at int) bool {
 	const epochFrom, epochTo = 12, 16
+	at = placeInLastBatch(disk, name, data, at)
+	return epochFrom <= at && at < epochTo
+}
+
+// placeInLastBatch returns where a byte of a file is in the last batch of its log. That is negative
+// for any other byte.
+func placeInLastBatch(disk *vfs.Mem, name string, data []byte, at int) int {
 	isLater := func(f file) bool { return strings.HasSuffix(f.path, ".log") && f.size > 0 && f.path > name }
 	batches := batchPositions(data)
 	if !strings.HasSuffix(name, ".log") || len(batches) == 0 || slices.ContainsFunc(filesIn(disk, path.Dir(name)), isLater) {
-		return false
+		return -1
 	}
-	at -= batches[len(batches)-1]
-	return epochFrom <= at && at < epochTo
+	return at - batches[len(batches)-1]
 }
 
 // batchPositions returns the bytes at which the batches of a .log file begin, up to any corruption.

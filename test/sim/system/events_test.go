@@ -126,7 +126,7 @@ func (x *execution) checkCalm() {
 	x.calmEnds.Do(func() {
 		for _, r := range x.runs {
 			for _, m := range r.machines {
-				// An internal topic that is created while a broker still starts is under-replicated.
+				// An internal topic is under-replicated while a broker of a new cluster starts.
 				events := slices.DeleteFunc(m.events(), func(e timeline.Event) bool { return e.Problem != "" && e.Time.Before(x.formed) })
 				if i := slices.IndexFunc(events, isFailure); i >= 0 {
 					r.fail("false-event", "there has been no fault, but node %d has the event %+v", m.id, events[i])
