@@ -93,7 +93,7 @@ func TestServeStopsDuringStart(t *testing.T) {
 func TestServeStopsUncleanly(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	_, stop := serve(t, data)
-	if err := os.RemoveAll(data); err != nil {
+	if err := os.Rename(data, data+".gone"); err != nil { // a removal would race with the broker's writes
 		t.Fatal(err)
 	}
 	if c, log := stop(); c != cli.ExitFailed || !strings.Contains(log, "ottla: ") || !strings.Contains(log, data) {
