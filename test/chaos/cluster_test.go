@@ -45,6 +45,8 @@ var faultSettings = []string{
 	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 	"log.retention.ms=-1", "log.retention.check.interval.ms=5000", "log.segment.bytes=1048576",
 	"group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=1000",
+	"group.consumer.min.session.timeout.ms=3000", "group.consumer.session.timeout.ms=3000",
+	"group.consumer.min.heartbeat.interval.ms=500", "group.consumer.heartbeat.interval.ms=500",
 }
 
 // againstApache reports whether the nodes are Apache Kafka's. The same faults then show what Kafka

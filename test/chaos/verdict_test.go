@@ -25,12 +25,10 @@ var (
 	tallyFlag   = flag.String("tally", "", "`file` to which TestVerdict appends its results")
 )
 
-// verdictSettings shorten the waits for an absent node and for a killed consumer. Uploads and
-// retention must work in the seconds between two restarts, and the cache must fit on the disks.
+// verdictSettings shorten the wait for an absent node. Uploads and retention must work in the
+// seconds between two restarts, and the cache must fit on the disks.
 var verdictSettings = []string{
 	"ottla.leader.recovery.timeout.ms=5000",
-	"group.consumer.min.session.timeout.ms=3000", "group.consumer.session.timeout.ms=3000",
-	"group.consumer.min.heartbeat.interval.ms=500", "group.consumer.heartbeat.interval.ms=500",
 	"log.retention.check.interval.ms=2000", "remote.log.manager.task.interval.ms=2000",
 	"remote.log.index.file.cache.total.size.bytes=134217728",
 }
