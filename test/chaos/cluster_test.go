@@ -521,6 +521,7 @@ func (c *cluster) compareReplicas(topic string) {
 
 func (c *cluster) compareReplicasOf(topic string, partitions int) {
 	c.t.Helper()
+	c.awaitInSync() // a follower may have left the ISR just after the last fault
 	for _, n := range c.nodes {
 		n.kill()
 	}
