@@ -166,13 +166,16 @@ func corrupt(r *run, s step) {
 			bit = digitFlip(data[at], rng)
 		}
 		for _, p := range r.history.livePartitions() {
-			if p.String() == path.Base(dir) && isLastEpoch(m.disk, name, data, at) {
-				base := int64(binary.BigEndian.Uint64(data[slices.Max(batchPositions(data)):]))
+			const epochFrom, epochTo = 12, 16
+			place := placeInLastBatch(m.disk, name, data, at)
+			if p.String() != path.Base(dir) || place < 0 {
+				continue
+			}
+			base := int64(binary.BigEndian.Uint64(data[at-place:]))
+			if epochFrom <= place && place < epochTo {
 				r.history.update(func() { p.corruptEpochs = append(p.corruptEpochs, base) })
 			}
-		}
-		if placeInLastBatch(m.disk, name, data, at) >= 0 && !m.stoppedCleanly { // it may pass for a torn write, see harm.tail
-			r.history.update(func() { r.history.undetectable = true })
+			r.noteLossFrom(m, dir, base)
 		}
 		data[at] ^= bit
 		if s.text("file") == "header" && !m.addSegmentDamage(segmentDamage{path: name, at: at, flippedTo: data[at]}) {
@@ -185,14 +188,6 @@ func corrupt(r *run, s step) {
 		})
 		return fmt.Sprintf("byte %d of %s changes from %q to %q", at, name, data[at]^bit, data[at])
 	})
-}
-
-// isLastEpoch reports whether a byte of a file, whose content is data, belongs to the leader epoch
-// of its log's last batch.
-func isLastEpoch(disk *vfs.Mem, name string, data []byte, at int) bool {
-	const epochFrom, epochTo = 12, 16
-	at = placeInLastBatch(disk, name, data, at)
-	return epochFrom <= at && at < epochTo
 }
 
 // placeInLastBatch returns where a byte of a file is in the last batch of its log. That is negative
@@ -305,32 +300,43 @@ func losePartition(r *run, s step) {
 			return ""
 		}
 		must(m.disk.RemoveAll(dir))
-		if !remembersRecords(m.disk, dir) {
-			r.history.update(func() { r.history.undetectable = true })
-			return dir + " is gone without a trace"
-		}
+		r.noteLossFrom(m, dir, 0)
 		return dir + " is gone"
 	})
 }
 
-// remembersRecords reports whether the recovery points or the journal of a log directory say that
-// a partition's directory had records. Before the first checkpoint neither may, and the disk then
-// looks like a copy from before the partition was created.
-func remembersRecords(disk *vfs.Mem, dir string) bool {
+// noteLossFrom takes in that a node may lose a partition's records from an offset on. It cannot
+// notice that unless its disk says that they were durable: the loss looks like a torn write, or
+// like a partition that was never written to.
+func (r *run) noteLossFrom(m *machine, dir string, offset int64) {
+	if knownDurableTo(m.disk, dir) <= offset {
+		r.logf("node %d: nothing says that %s had offset %d", m.id, dir, offset)
+		r.history.update(func() { r.history.undetectable = true })
+	}
+}
+
+// knownDurableTo returns the offset up to which the recovery points or the journal of a log
+// directory say that a partition was durable. A file that is missing or corrupt says nothing.
+func knownDurableTo(disk *vfs.Mem, dir string) (end int64) {
 	logDir, name := path.Split(dir)
-	points, _ := storage.ReadOffsetFile(disk, logDir+"recovery-point-offset-checkpoint") // a corrupt one says nothing
+	points, _ := storage.ReadOffsetFile(disk, logDir+"recovery-point-offset-checkpoint")
 	for tp, offset := range points {
-		if tp.String() == name && offset > 0 {
-			return true
+		if tp.String() == name {
+			end = offset
 		}
 	}
 	file, err := disk.Open(logDir + "ottla-journal")
 	if err != nil {
-		return false
+		return end
 	}
 	defer file.Close()
 	contents, _ := journal.Read(file)
-	return slices.ContainsFunc(contents.Entries, func(e journal.Stored) bool { return e.Log == name })
+	for _, e := range contents.Entries {
+		if e.Log == name {
+			end = max(end, e.NextOffset)
+		}
+	}
+	return end
 }
 
 // emptyDisk replaces all disks of a node with new ones.

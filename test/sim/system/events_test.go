@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/audit/timeline"
+	"ottla/internal/observe/health"
 )
 
 // This is the oracle for the cluster's events. The README has its rules.
@@ -127,7 +128,9 @@ func (x *execution) checkCalm() {
 		for _, r := range x.runs {
 			for _, m := range r.machines {
 				// An internal topic is under-replicated while a broker of a new cluster starts.
-				events := slices.DeleteFunc(m.events(), func(e timeline.Event) bool { return e.Problem != "" && e.Time.Before(x.formed) })
+				events := slices.DeleteFunc(m.events(), func(e timeline.Event) bool {
+					return e.Cause == string(health.UnderReplicated) && e.Time.Before(x.formed)
+				})
 				if i := slices.IndexFunc(events, isFailure); i >= 0 {
 					r.fail("false-event", "there has been no fault, but node %d has the event %+v", m.id, events[i])
 				}
