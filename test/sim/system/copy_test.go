@@ -26,7 +26,7 @@ import (
 func copySettings(source *topic) map[string]string {
 	return map[string]string{
 		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "remote.storage.enable": "false",
-		"max.message.bytes": fmt.Sprint(max(600, source.segmentBytes()/8)),
+		"max.message.bytes": fmt.Sprint(max(600, source.segmentBytes()/7)),
 	}
 }
 
