@@ -3,7 +3,9 @@ package transport
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +39,7 @@ type route struct {
 type attempt struct {
 	address string
 	drop    context.CancelCauseFunc
+	ended   chan struct{} // closed once the connection is among the clients, or closed
 }
 
 // errRestarted ends what [Nodes.Restarted] drops.
@@ -73,40 +76,44 @@ func (n *Nodes) Connect(ctx context.Context, address, purpose string) (*Client, 
 
 func (n *Nodes) connect(ctx context.Context, r route) (*Client, error) {
 	n.mu.Lock()
-	client, closed := n.mu.clients[r], n.mu.closed
+	client := n.mu.clients[r]
 	n.mu.Unlock()
-	if closed {
-		return nil, &ConnectionError{r.address, net.ErrClosed}
-	}
 	if client != nil && client.failure() == nil && !client.isOld(time.Now()) {
 		return client, nil
 	}
-	options := n.options
-	options.ClientID, options.line = options.ClientID+"-"+r.purpose, r.line != nil
-	fresh, err := n.dial(ctx, r.address, options)
-	if err != nil {
-		return nil, err
-	}
-	return n.keep(r, fresh)
-}
-
-// dial is [Dial], and begins again whenever Restarted drops the attempt.
-func (n *Nodes) dial(ctx context.Context, address string, options ClientOptions) (*Client, error) {
 	for {
 		attempting, drop := context.WithCancelCause(ctx)
-		a := &attempt{address, drop}
-		n.mu.Lock()
-		n.mu.attempts[a] = struct{}{}
-		n.mu.Unlock()
-		client, err := Dial(attempting, address, options)
-		n.mu.Lock()
-		delete(n.mu.attempts, a)
-		n.mu.Unlock()
+		client, err := n.dial(attempting, r, &attempt{r.address, drop, make(chan struct{})})
 		drop(nil)
 		if err == nil || !errors.Is(context.Cause(attempting), errRestarted) {
 			return client, err
 		}
 	}
+}
+
+// dial makes a connection and keeps it. Meanwhile Restarted and Close can drop the attempt.
+func (n *Nodes) dial(ctx context.Context, r route, a *attempt) (*Client, error) {
+	n.mu.Lock()
+	if n.mu.closed {
+		n.mu.Unlock()
+		return nil, &ConnectionError{r.address, net.ErrClosed}
+	}
+	n.mu.attempts[a] = struct{}{}
+	n.mu.Unlock()
+	defer func() {
+		n.mu.Lock()
+		delete(n.mu.attempts, a)
+		n.mu.Unlock()
+		close(a.ended)
+	}()
+
+	options := n.options
+	options.ClientID, options.line = options.ClientID+"-"+r.purpose, r.line != nil
+	fresh, err := Dial(ctx, r.address, options)
+	if err != nil {
+		return nil, err
+	}
+	return n.keep(r, fresh)
 }
 
 // Restarted says that the node at address has a new process, perhaps on another machine. Attempts
@@ -160,12 +167,17 @@ func (n *Nodes) keep(r route, fresh *Client) (*Client, error) {
 	return use, nil
 }
 
-// Close ends all connections, and the calls on them. No new ones are made.
+// Close ends all connections, those that are being made too, and the calls on them. No new ones are
+// made.
 func (n *Nodes) Close() {
 	n.mu.Lock()
-	clients := n.mu.clients
+	clients, attempts := n.mu.clients, slices.Collect(maps.Keys(n.mu.attempts))
 	n.mu.clients, n.mu.closed = nil, true
 	n.mu.Unlock()
+	for _, a := range attempts {
+		a.drop(net.ErrClosed)
+		<-a.ended
+	}
 	for _, client := range clients {
 		client.Close()
 	}
