@@ -242,6 +242,23 @@ func TestAbsentLeader(t *testing.T) {
 	})
 }
 
+// TestRefusedRetry: the leader stores a batch, its response is lost, and it refuses the retry.
+func TestRefusedRetry(t *testing.T) {
+	inCluster(t, nil, func(c *cluster) {
+		const path = "POST /topics/t/partitions/1"
+		c.expect(c.post(path, plain, "first"), "200")
+		c.network.CutOneWay("n2", "n1")
+		response, value := make(chan string), strings.Repeat("x", 300)
+		go func() { response <- c.post(path, plain, value) }()
+		c.pass(20 * time.Second) // the leader is fenced, so the next attempt waits until it is up to date
+		_, err := c.admin.AlterTopicConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("200")}}, "t")
+		c.must(err)
+		c.network.Heal("n2", "n1")
+		c.expect(<-response, "503", "MESSAGE_TOO_LARGE", "It may have been stored.")
+		c.expectStored("t", "1/0 <null>=first", "1/1 <null>="+value)
+	})
+}
+
 // TestBackpressure: many times the memory arrives at once. All wait for their turn.
 func TestBackpressure(t *testing.T) {
 	inCluster(t, map[string]string{"queued.max.request.bytes": "4000000", "socket.request.max.bytes": "4000000"}, func(c *cluster) {

@@ -36,6 +36,7 @@ type queue struct {
 
 	producer *producer // nil before the first batch, and after the last
 	count    int       // of the records in the batch under way, which a retry keeps; 0 without one
+	sent     int       // how often that batch has been sent
 	batch    []byte
 	leader   int32
 	// The outcome of the last attempt. err is nil, a *refusal of the leader, or why it is unknown.
@@ -81,8 +82,7 @@ func (q *request) send() {
 		}
 	}
 	for _, p := range queues {
-		f := fail(unavailable, "Partition %d has not acknowledged the record in time: %v. It may have been stored.", p.Partition, p.err)
-		q.end(p, func(int) *failure { return f })
+		q.endInDoubt(p, "has not acknowledged the record in time")
 	}
 }
 
@@ -169,7 +169,7 @@ func (q *request) attempt(queues []*queue, timestamp int64, limit int) {
 			p.err = noID
 		}
 		if p.err == nil {
-			p.leader = leader
+			p.leader, p.sent = leader, p.sent+1
 			q.build(p, timestamp, limit)
 		}
 	}
@@ -276,7 +276,7 @@ func (q *request) settle(p *queue) (ended bool) {
 			e.offset, p.first = p.offset+int64(i), e.next
 		}
 		p.producer.advance(p.count)
-		if p.left, p.count = p.left-p.count, 0; p.left == 0 {
+		if p.left, p.count, p.sent = p.left-p.count, 0, 0; p.left == 0 {
 			q.producers.put(q.o.View.Image(), p.ByID, p.producer)
 		}
 		return p.left == 0
@@ -286,8 +286,14 @@ func (q *request) settle(p *queue) (ended bool) {
 		// The partition has lost the producer's earlier batches, so it does not have this one.
 		q.giveUpSequence(p)
 		return false
-	case r.code.Retriable && q.o.View.Image().Topic(p.TopicID) != nil:
+	case q.o.View.Image().Topic(p.TopicID) == nil:
+	case r.code.Retriable:
 		return false
+	case p.sent > 1:
+		// A leader checks permissions and settings before it looks for a duplicate, and they may
+		// have changed since an attempt that was stored.
+		q.endInDoubt(p, "refuses a retry of the record")
+		return true
 	}
 	q.end(p, r.failures(p.count))
 	return true
@@ -299,6 +305,12 @@ func (q *request) giveUpSequence(p *queue) {
 		q.producers.put(q.o.View.Image(), p.ByID, p.producer)
 	}
 	p.producer = nil
+}
+
+// endInDoubt fails the rest of a queue, whose last batch the partition may have or not.
+func (q *request) endInDoubt(p *queue, why string) {
+	f := fail(unavailable, "Partition %d %s: %v. It may have been stored.", p.Partition, why, p.err)
+	q.end(p, func(int) *failure { return f })
 }
 
 // end fails the rest of a queue. of returns the failure of a record by its position.
