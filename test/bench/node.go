@@ -50,7 +50,7 @@ func ottla(name, path string) party {
 	}}
 }
 
-// brokers returns the brokers of the run, in the order of their turns.
+// brokers returns the brokers of the run, in the order of their first turns.
 func (r *runner) brokers() []party {
 	all := r.selected(apache, ottla(report.Ottla, r.binary))
 	if r.baseline != "" {

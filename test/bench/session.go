@@ -91,7 +91,7 @@ func (r *runner) workload(ctx context.Context, w workload, brokers []party) (lin
 			r.log.Info("measuring", "workload", w.name, "round", s.round)
 			w.alone(s)
 		}
-		for _, p := range parties {
+		for _, p := range inOrderOf(s.round, parties) {
 			r.log.Info("measuring", "workload", w.name, "round", s.round, "broker", p.name)
 			if err := s.broker(p); err != nil {
 				return nil, err

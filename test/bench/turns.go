@@ -46,7 +46,7 @@ func (r *runner) takeTurns(ctx context.Context, w workload, parties []party) (li
 		}
 		for round := 1; round <= r.rounds && ctx.Err() == nil; round++ {
 			r.log.Info("measuring", "workload", w.name, "step", step.name, "round", round)
-			for _, s := range taking {
+			for _, s := range inOrderOf(round, taking) {
 				if s.round = round; !s.stillCompiling {
 					s.takeTurn(step)
 				}
@@ -54,6 +54,16 @@ func (r *runner) takeTurns(ctx context.Context, w workload, parties []party) (li
 		}
 	}
 	return nil, ctx.Err()
+}
+
+// inOrderOf returns the parties in the order of a round. Every other round reverses it, since each
+// meets the caches and the memory as the one before has left them.
+func inOrderOf[Party any](round int, parties []Party) []Party {
+	if round%2 == 0 {
+		parties = slices.Clone(parties)
+		slices.Reverse(parties)
+	}
+	return parties
 }
 
 // warmUpBy warms the broker up with a step at a third of its size. Only failures are filed.
