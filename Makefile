@@ -195,7 +195,7 @@ generated: ## runs go generate, and fails if that changes a file
 	go generate ./...; \
 	$(CHECKSUMS) | diff $$before - || { echo 'generated files were out of date; commit the new ones'; exit 1; }
 
-bench: ## beside Apache Kafka, alternating in one run, as root; about an hour, in pieces of 45 minutes that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, ONLY, BASELINE, QUICK=1: test/bench/README.md
+bench: ## beside Apache Kafka, alternating in one run, as root; two to three hours, in pieces of 45 minutes that RESUME=1 continues; writes docs/explain/performance.md and the figures of the README. WORKLOADS, ROUNDS, ONLY, BASELINE, QUICK=1: test/bench/README.md
 	go run ./test/bench
 
 bench-mirror: build ## a mirror beside MirrorMaker 2: a backlog, the same at a round trip of 100 ms, the lag, and a failover; some minutes, as root. PARTS="backlog distant lag failover" picks parts. QUICK=1 only checks that it works

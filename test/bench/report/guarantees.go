@@ -30,7 +30,7 @@ func (d *writer) guarantees() {
 		if stat(Apache).N+stat(Ottla).N == 0 {
 			return
 		}
-		rows = append(rows, []string{l.label, unit, stat(Apache).orDash(), stat(Syncing).orDash(), stat(Ottla).orDash(), stat(Cached).orDash(),
+		rows = append(rows, []string{l.label + d.rs.disturbance(l.workload), unit, stat(Apache).orDash(), stat(Syncing).orDash(), stat(Ottla).orDash(), stat(Cached).orDash(),
 			ratio(stat(Ottla), stat(Apache)), ratio(stat(Ottla), stat(Syncing)), ratio(stat(Cached), stat(Apache))})
 	}
 	java, bulk, keyed := guaranteeLoads[0], guaranteeLoads[1], guaranteeLoads[2]

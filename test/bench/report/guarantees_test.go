@@ -23,7 +23,10 @@ func TestGuarantees(t *testing.T) {
 	}
 	summary := []string{"3 to 4 times Apache Kafka's throughput if both sync", "1.5 to 1.7 times if neither does", "only ottla syncs, it has 0.6 to 0.8 times"}
 	contains(t, string(Render(rs)), append(summary, "| Kafka's producer test | MB/s | 100 | 20 | 60 | 150 | 0.6 | 3 | 1.5 |")...)
-	contains(t, InShort(rs), append(summary, "| 60 MB/s | Apache Kafka with `flush.messages=1`: 20 MB/s |", "| 60 MB/s | Apache Kafka: 100 MB/s |", "`abc`", "2 cores of Z80")...)
+	contains(t, InShort(rs), "| 60 MB/s | 20 MB/s |", "| 60 MB/s | 100 MB/s |", "`abc`", "2 cores of Z80")
+	disturbed := append(rounds(Apache, guaranteeLoads[0].workload, "machine_stolen", 2*MostStolen), rs...)
+	contains(t, string(Render(disturbed)), "| Kafka's producer test (**disturbed**) | MB/s |", "| Kafka's producer test (**disturbed**) | 100 MB/s |")
+	contains(t, InShort(disturbed), "its host was busy")
 	if got := sameGuarantee(rs[:len(rs)-1]); got != "" {
 		t.Errorf("without one of the measurements the summary is %q", got)
 	}
@@ -40,6 +43,5 @@ func TestBesideFloor(t *testing.T) {
 	}
 	contains(t, string(Render(rs)), "for 10 partitions", "| 1,000 | p50, ms | 4 | 5 | 1.25 | 6 |", "| 10,000 | p50, ms | 4 | 8, **saturated** in 1 | – | – |",
 		"| unlimited | MB/s | 100 | 80 | 0.8 | – |")
-	contains(t, InShort(rs), "| 80 MB/s | "+rivals[Floor]+": 100 MB/s |", "| saturated |")
 	contains(t, string(Render(append(rs, line(SyncingFloor, "/1000", "p50_ms", 7)))), "| 1,000 | p50, ms | 4 | 5 | 1.25 | 6 | 7 |")
 }

@@ -60,6 +60,14 @@ const MostStolen = 0.05
 // Disturbed reports whether the host has withheld more than [MostStolen].
 func (l Line) Disturbed() bool { return l.Values["machine_stolen"] > MostStolen }
 
+// disturbance returns the mark of a row with a disturbed round of a workload, or "".
+func (rs Results) disturbance(workload string) string {
+	if slices.ContainsFunc(rs, func(l Line) bool { return l.Workload == workload && l.Broker != Baseline && l.Disturbed() }) {
+		return " (**disturbed**)"
+	}
+	return ""
+}
+
 // Results are the lines of a results file, in the order in which they were measured.
 type Results []Line
 

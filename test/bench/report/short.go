@@ -11,14 +11,7 @@ import (
 type headline struct {
 	what                   string
 	unit, metric, workload string
-	rival                  string // the broker that ottla is compared with
-}
-
-// rivals are the names that the README gives to the brokers beside ottla.
-var rivals = map[string]string{
-	Apache:  "Apache Kafka",
-	Syncing: "Apache Kafka with `flush.messages=1`",
-	Floor:   "[a program with only the unavoidable work](docs/explain/performance.md#what-three-replicas-cost)",
+	rival                  string // [Apache] or [Syncing]
 }
 
 const onVolume = "One node on a network volume, where only ottla syncs: "
@@ -39,11 +32,10 @@ const shortTimeouts = "timeouts of 250 ms"
 
 // headlines are the rows that the table always has.
 var headlines = []headline{
-	{"**Three replicas, all synced** before the acknowledgement: throughput of keyed records of 1 kB", "MB/s", "mb_s", KeyedReplicated + "/0", Floor},
-	{"Three replicas, all synced: median latency at 10,000 keyed records a second, with 5 ms of linger", "ms", "p50_ms", KeyedReplicated + "/10000", Floor},
-	{"One node, **both brokers sync** before they acknowledge: throughput of " + guaranteeLoads[0].label, "MB/s", "mb_s", guaranteeLoads[0].workload, Syncing},
 	defaultsThroughput(guaranteeLoads[0]),
-	smallProducer(heavyWork[2], "p99 latency", "p99_ms"),
+	{"One node, **both brokers sync** (`flush.messages=1`): throughput of " + guaranteeLoads[0].label, "MB/s", "mb_s", guaranteeLoads[0].workload, Syncing},
+	{"One node: throughput of a consumer of **old records** from the disk, in 300 partitions", "MB/s", "mb_s", "features/backlog", Apache},
+	{"One node: throughput of four consumers over **TLS**", "MB/s", "mb_s", "encrypted/tls/fetch", Apache},
 	pause(failovers[0].work, failovers[0].workload, "gap_s", shortTimeouts),
 	{"Memory of an empty, idle node", "MB", "rss_mb", Start, Apache},
 }
@@ -68,6 +60,11 @@ func contests() []headline {
 	}
 	for _, s := range Sicknesses() {
 		all = append(all, pause(s.String(), s.Workload(), "short_gap_s", shortTimeouts), pause(s.String(), s.Workload(), "java_gap_s", "the Java client's timeouts"))
+	}
+	for _, r := range wideRows {
+		if r.rival == Apache && r.speed.metric != "" && !slices.ContainsFunc(all, func(h headline) bool { return h.workload == r.workload }) {
+			all = append(all, headline{"With default settings: " + r.work, r.speed.unit, r.speed.metric, r.workload, Apache})
+		}
 	}
 	return all
 }
@@ -96,30 +93,35 @@ func furthestBehind(rs Results) (worst headline, found bool) {
 
 // shortfall returns by what factor a value of a metric is worse than another. Below 1 it is better.
 func shortfall(metric string, ours, theirs float64) float64 {
-	if metric == "mb_s" {
+	if metric == megabytes.metric || metric == commits.metric {
 		return theirs / ours
 	}
 	return ours / theirs
 }
 
-// InShort returns the table of those few figures that the README shows, and where they were
-// measured. Its last row is the one where ottla is furthest behind Apache Kafka.
+// InShort returns the table of those few figures that the README shows, and their conditions. Its
+// last row is the one where ottla is furthest behind Apache Kafka.
 func InShort(rs Results) string {
 	rows := slices.Clone(headlines)
 	if worst, found := furthestBehind(rs); found {
-		rows = slices.DeleteFunc(rows, func(h headline) bool { return h == worst })
+		rows = slices.DeleteFunc(rows, func(h headline) bool {
+			return h.workload == worst.workload && h.metric == worst.metric && h.rival == Apache
+		})
 		worst.what = "**Where ottla is furthest behind.** " + worst.what
 		rows = append(rows, worst)
 	}
-	text := "| | ottla | compared with |\n| --- | --- | --- |\n"
+	text := "| | ottla | Apache Kafka 4.4 |\n| --- | --- | --- |\n"
+	disturbed := ""
 	for _, h := range rows {
+		if rs.disturbance(h.workload) != "" {
+			disturbed = ", and its host was busy"
+		}
 		ours, theirs := rs.atRate(Ottla, h.workload, h.metric), rs.atRate(h.rival, h.workload, h.metric)
-		text += fmt.Sprintf("| %s | %s | %s: %s |\n", h.what, ours.rounded(h.unit), rivals[h.rival], theirs.rounded(h.unit))
+		text += fmt.Sprintf("| %s | %s | %s |\n", h.what, ours.rounded(h.unit), theirs.rounded(h.unit))
 	}
-	if summary := sameGuarantee(rs); summary != "" {
-		text += "\n" + summary + "\n"
-	}
-	return text + "\n" + rs.origin() + "\n"
+	return text + fmt.Sprintf("\n%s The figures are medians, and producers use `acks=all`. Brokers and clients share a virtual machine%s, so compare only within a row. "+
+		"The network volume is a model with 1 ms a request and %d MB/s. "+
+		"[All figures and the method](docs/explain/performance.md), and [why ottla falls short](test/bench/README.md#where-ottla-falls-short) in some.\n", rs.origin(), disturbed, VolumeMBs)
 }
 
 // rounded prints the median with two significant digits, and a unit.

@@ -161,7 +161,7 @@ func Wide(rs Results) string {
 		if beside := map[string]string{Tool: r.tool, Probe: "a probe"}[r.rival]; beside != "" {
 			work += ", beside " + beside
 		}
-		rows = append(rows, []string{work, figure(r.rival), figure(Ottla),
+		rows = append(rows, []string{work + rs.disturbance(r.workload), figure(r.rival), figure(Ottla),
 			cell(r.ratio(rs, r.rival, r.cpu)), cell(r.ratio(rs, r.rival, r.machineCPU)), cell(r.ratio(rs, Probe, r.cpu)), cell(r.distance(rs))})
 	}
 	var d writer
