@@ -169,7 +169,7 @@ func TestWorkload(t *testing.T) {
 	}
 	want := []string{
 		"1 apache crash/start of crash in now ", "1 apache crash/restart of crash in now ", "1 ottla crash/start of crash in now ", "1 ottla crash/restart of crash in now ",
-		"2 apache crash/start of crash in now ", "2 apache crash/restart of crash in now ", "2 ottla crash/start of crash in now ", "2 ottla crash/restart of crash in now ",
+		"2 ottla crash/start of crash in now ", "2 ottla crash/restart of crash in now ", "2 apache crash/start of crash in now ", "2 apache crash/restart of crash in now ",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("lines (-want +got):\n%s", diff)
