@@ -104,3 +104,31 @@ func TestRestarted(t *testing.T) {
 		}
 	})
 }
+
+// TestCloseDuringHandshake: the caller would wait for longer, and the connection still ends.
+func TestCloseDuringHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(_ context.Context, r *Request) (Response, Pending) {
+			return r.Body.ResponseKind(), nil
+		}, nil)
+		nodes := NewNodes(ClientOptions{Dial: f.net.Dialer("a"), Check: func(ctx context.Context, _ *Client, _ string) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}})
+		failed := make(chan error, 1)
+		go func() {
+			_, err := nodes.Connect(t.Context(), "b:9092", "relay")
+			failed <- err
+		}()
+		if synctest.Wait(); f.net.OpenConns("a")["b"] != 1 {
+			t.Fatal("no handshake has begun")
+		}
+		nodes.Close()
+		if open := f.net.OpenConns("a"); len(open) > 0 {
+			t.Fatalf("connections are left: %v", open)
+		}
+		if <-failed == nil {
+			t.Error("the caller has got a connection")
+		}
+	})
+}

@@ -36,9 +36,9 @@ type queue struct {
 
 	producer *producer // nil before the first batch, and after the last
 	count    int       // of the records in the batch under way, which a retry keeps; 0 without one
-	sent     int       // how often that batch has been sent
 	batch    []byte
 	leader   int32
+	sent     int32 // how often the batch has been sent
 	// The outcome of the last attempt. err is nil, a *refusal of the leader, or why it is unknown.
 	offset int64
 	err    error
@@ -286,7 +286,7 @@ func (q *request) settle(p *queue) (ended bool) {
 		// The partition has lost the producer's earlier batches, so it does not have this one.
 		q.giveUpSequence(p)
 		return false
-	case q.o.View.Image().Topic(p.TopicID) == nil:
+	case q.o.View.Image().Topic(p.TopicID) == nil: // what it has stored is deleted
 	case r.code.Retriable:
 		return false
 	case p.sent > 1:

@@ -21,7 +21,7 @@ func Render(rs Results) []byte {
 
 func (d *writer) method() {
 	d.printf("## Method\n\n"+
-		"`make bench` starts each broker on a fresh directory, warms it up, and measures it from outside. The brokers take turns, in alternating order. %s [results.jsonl](performance/results.jsonl) has each measurement.\n\n"+
+		"`make bench` starts each broker on a fresh directory, warms it up, and measures it from outside. The brokers take turns. %s [results.jsonl](performance/results.jsonl) has each measurement.\n\n"+
 		"- Unless a table says otherwise, producers use `acks=all` and brokers have their default settings. So ottla's acknowledgements wait for the disk, and Apache Kafka's do not. The JVM has a heap of 1 GB, and ottla's console is off.\n"+
 		"- A figure is the median of its measurements, with the lowest and the highest in parentheses. A ratio is ottla's figure divided by the other.\n"+
 		"- *Keyed records* have 1 kB, and go to random partitions. Two franz-go producers send them with a linger of 5 ms, which latencies include.\n"+
