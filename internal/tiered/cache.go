@@ -26,7 +26,7 @@ type cache struct {
 	memoryLimit int64 // bytes
 	logger      *slog.Logger
 	allocating  chan struct{} // one slot: downloads get their places in the order of arrival
-	tasks       sync.WaitGroup
+	idle        sync.Cond     // of mu: no task runs
 
 	mu struct {
 		sync.Mutex
@@ -34,7 +34,7 @@ type cache struct {
 		memoryUsed int64                   // bytes
 		serial     int64                   // of the last file
 		released   chan struct{}           // closed when space is released
-		closed     bool
+		tasks      int                     // that spawn has started, and that still run
 	}
 }
 
@@ -54,6 +54,7 @@ const (
 func newCache(fsys vfs.FS, dirs []*storage.Dir, memoryLimit int64, logger *slog.Logger) *cache {
 	c := &cache{fs: fsys, memoryLimit: memoryLimit, logger: logger, allocating: make(chan struct{}, 1)}
 	c.mu.files, c.mu.released = map[*cacheFile]struct{}{}, make(chan struct{})
+	c.idle.L = &c.mu
 	var clearing sync.WaitGroup
 	for _, dir := range dirs {
 		if dir.Err() == nil {
@@ -66,25 +67,29 @@ func newCache(fsys vfs.FS, dirs []*storage.Dir, memoryLimit int64, logger *slog.
 	return c
 }
 
-// close waits for all calls to the disks.
+// close waits for all calls to the disks, and for those that they lead to.
 func (c *cache) close() {
 	c.mu.Lock()
-	c.mu.closed = true
-	c.mu.Unlock()
-	c.tasks.Wait()
+	defer c.mu.Unlock()
+	for c.mu.tasks > 0 {
+		c.idle.Wait()
+	}
 }
 
-// spawn runs task in the background. After close it runs it in the caller's goroutine.
+// spawn runs task in the background. A response may release its file at any time, also during
+// close, which a sync.WaitGroup does not allow.
 func (c *cache) spawn(task func()) {
 	c.mu.Lock()
-	closed := c.mu.closed
-	if !closed {
-		c.tasks.Go(task)
-	}
-	c.mu.Unlock()
-	if closed {
+	defer c.mu.Unlock()
+	c.mu.tasks++
+	go func() {
 		task()
-	}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.mu.tasks--; c.mu.tasks == 0 {
+			c.idle.Broadcast()
+		}
+	}()
 }
 
 // capacity returns how many bytes all places together may have now.

@@ -119,13 +119,15 @@ func (f *cacheFile) remove() error {
 func (f *cacheFile) Create(name string) (vfs.File, error) {
 	return f.open(name, func(path string) (vfs.File, error) {
 		file, err := f.FS.Create(path)
-		if !errors.Is(err, fs.ErrNotExist) {
-			return file, err
+		if errors.Is(err, fs.ErrNotExist) {
+			if err = f.dir.space.MakeDir(); err == nil {
+				file, err = f.FS.Create(path)
+			}
 		}
-		if err := f.dir.space.MakeDir(); err != nil {
-			return nil, err
+		if err == nil && f.isLost() { // the directory may have been emptied before the file was there
+			return nil, errors.Join(ErrNotCached, file.Close(), f.FS.Remove(path))
 		}
-		return f.FS.Create(path)
+		return file, err
 	})
 }
 
@@ -171,7 +173,7 @@ func (f *cacheFile) open(name string, onDisk func(path string) (vfs.File, error)
 	err = f.fail(err)
 	f.cache.spawn(func() {
 		if late, ok := <-opened; ok {
-			_ = errors.Join(late.Close(), f.FS.Remove(f.path)) // it may have been created after the clearing
+			_ = late.Close() // nothing was written
 		}
 		f.unref()
 	})

@@ -441,6 +441,54 @@ func TestWholeRangeIsVerified(t *testing.T) {
 	})
 }
 
+// A file that is created while its directory is emptied does not stay there.
+func TestCacheFileOfEmptiedDir(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openCachedTopic(t, func(*cachedTopic) {})
+		c := p.reader.cache
+		f := c.claim(c.dirs[0], cacheName{}, 1)
+		defer f.discard()
+		p.inCache("/a", func(op vfs.Op) error {
+			if op.Kind == vfs.OpOpen {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		time.AfterFunc(time.Millisecond, func() { f.dir.fail(syscall.EIO) })
+		if _, err := f.Create(segment.LogSuffix); !errors.Is(err, ErrNotCached) || len(p.files("/a")) > 0 {
+			t.Errorf("the creation ends with %v, and the directory has %v", err, p.files("/a"))
+		}
+	})
+}
+
+// The close of an evicted file begins its removal, also while the cache is being closed.
+func TestCacheClosesWithEvictedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := openCachedTopic(t, func(*cachedTopic) {})
+		c := p.reader.cache
+		f := c.claim(c.dirs[0], cacheName{}, 1)
+		handle, err := f.Create(segment.LogSuffix)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.discard()
+		f.dir.tidy(func() error { // another file is before it
+			time.Sleep(time.Second)
+			return nil
+		})
+		synctest.Wait()
+		if err := handle.Close(); err != nil {
+			t.Fatal(err)
+		}
+		// A failed test would hang in its clean-up, so another goroutine ends the process.
+		defer time.AfterFunc(diskTimeout, func() { panic("the cache does not close") }).Stop()
+		c.close()
+		if left := p.files("/a"); len(left) > 0 {
+			t.Errorf("the directory still has %v", left)
+		}
+	})
+}
+
 func TestClosedReaderReleasesCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := openCachedTopic(t, func(*cachedTopic) {})
