@@ -265,6 +265,37 @@ func TestClientLogsIn(t *testing.T) {
 	})
 }
 
+// A call that outlasts its session ends with the Nodes, and with the other node's process.
+func TestCallOnRetiredConnectionEnds(t *testing.T) {
+	for name, end := range map[string]func(*Nodes){"Close": (*Nodes).Close, "Restarted": func(n *Nodes) { n.Restarted("b:9094") }} {
+		synctest.Test(t, func(t *testing.T) {
+			f := start(t, func(ctx context.Context, r *Request) (Response, Pending) {
+				time.Sleep(time.Minute)
+				return answerAll(ctx, r)
+			}, nil)
+			f.listenWithLogins(10 * time.Second)
+			nodes := NewNodes(ClientOptions{Dial: f.net.Dialer("a"), Login: func() (client.Mechanism, error) {
+				return byPassword.Auth{User: "node", Pass: "node"}.AsMechanism(), nil
+			}})
+			defer nodes.Close()
+			ended := make(chan error, 1)
+			go func() {
+				_, err := nodes.Call(t.Context(), "b:9094", "x", versioned(kmsg.NewPtrMetadataRequest(), 12))
+				ended <- err
+			}()
+			time.Sleep(9 * time.Second)
+			if _, err := nodes.Connect(t.Context(), "b:9094", "x"); err != nil || f.Connections() != 2 {
+				t.Fatalf("%d connections are open, want the old one and a new one: %v", f.Connections(), err)
+			}
+			end(nodes)
+			if synctest.Wait(); len(ended) == 0 {
+				t.Errorf("the call continues after %s", name)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
 // TestEndlessLogin: a stranger cannot keep a connection by asking for ApiVersions, in a version
 // that nobody knows, in the middle of a login.
 func TestEndlessLogin(t *testing.T) {

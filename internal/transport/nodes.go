@@ -24,6 +24,7 @@ type Nodes struct {
 	mu struct {
 		sync.Mutex
 		clients  map[route]*Client
+		retired  []*Client // that others have replaced; their last calls may be under way
 		attempts map[*attempt]struct{}
 		closed   bool
 	}
@@ -120,14 +121,9 @@ func (n *Nodes) dial(ctx context.Context, r route, a *attempt) (*Client, error) 
 // to connect begin again, and so resolve the name again. Connections end, and the calls on them
 // fail: a machine that is gone never closes them. It does not wait.
 func (n *Nodes) Restarted(address string) {
-	var stale []*Client
 	var pending []*attempt
 	n.mu.Lock()
-	for r, client := range n.mu.clients {
-		if r.address == address {
-			stale = append(stale, client)
-		}
-	}
+	stale := slices.DeleteFunc(n.allLocked(), func(c *Client) bool { return c.address != address })
 	for a := range n.mu.attempts {
 		if a.address == address {
 			pending = append(pending, a)
@@ -142,6 +138,11 @@ func (n *Nodes) Restarted(address string) {
 	}
 }
 
+// allLocked returns all connections that may be open, in a new slice.
+func (n *Nodes) allLocked() []*Client {
+	return append(slices.Collect(maps.Values(n.mu.clients)), n.mu.retired...)
+}
+
 // keep stores a new connection, unless another goroutine was quicker.
 func (n *Nodes) keep(r route, fresh *Client) (*Client, error) {
 	n.mu.Lock()
@@ -153,6 +154,9 @@ func (n *Nodes) keep(r route, fresh *Client) (*Client, error) {
 		use = other
 	default:
 		n.mu.clients[r] = fresh
+		if other != nil {
+			n.mu.retired = slices.DeleteFunc(append(n.mu.retired, other), func(c *Client) bool { return c.failure() != nil })
+		}
 	}
 	n.mu.Unlock()
 	if other != nil && use == fresh {
@@ -171,8 +175,8 @@ func (n *Nodes) keep(r route, fresh *Client) (*Client, error) {
 // made.
 func (n *Nodes) Close() {
 	n.mu.Lock()
-	clients, attempts := n.mu.clients, slices.Collect(maps.Keys(n.mu.attempts))
-	n.mu.clients, n.mu.closed = nil, true
+	clients, attempts := n.allLocked(), slices.Collect(maps.Keys(n.mu.attempts))
+	n.mu.clients, n.mu.retired, n.mu.closed = nil, nil, true
 	n.mu.Unlock()
 	for _, a := range attempts {
 		a.drop(net.ErrClosed)
