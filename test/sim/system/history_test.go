@@ -113,6 +113,7 @@ type entry struct {
 	valueBytes int // 0 for the usual size
 	timestamp  time.Time
 	posted     bool      // by HTTP: a broker chooses its producer, and its timestamp from this one on
+	refused    bool      // by HTTP, with a status that says that it is not stored
 	due        time.Time // before which no share group may get it; zero for at once
 	sent       time.Time
 	idempotent bool

@@ -135,6 +135,8 @@ func (h *history) learn(_ *partition, r reading) *violation {
 			s.offset, s.placed = s.at, r.ended
 		}
 		switch {
+		case s.refused:
+			return violationf("error-code", "%v is read, but the response said that it is not stored", s.entry)
 		case s.hidden:
 		case s.outcome() == aborted:
 			return violationf("aborted-read", "%v is read as committed, but no commit was sent", s.entry)

@@ -47,7 +47,7 @@ func post(r *run, s step) {
 	defer c.close()
 	r.during(s, s.duration("every"), func() bool {
 		to := topic.anyPartition(rng)
-		_ = r.retry(fmt.Sprint("post to ", to), func() error { // a refusal promises nothing
+		_ = r.retry(fmt.Sprint("post to ", to), func() error { // a refusal is no failure
 			broker := int32(s.int("node"))
 			if broker == 0 {
 				broker = int32(1 + rng.IntN(c.brokers))
@@ -84,6 +84,7 @@ func (c *client) post(broker int32, e *entry, asProxy bool) error {
 		return fmt.Errorf("%d %s", status, text)
 	case status != http.StatusOK:
 		c.logf("node %d refuses record %d: %d %s", broker, e.id, status, text)
+		c.history.update(func() { e.refused = c.net.stray == nil }) // a late copy of the relay may be accepted
 		return finalError{fmt.Errorf("%d %s", status, text)}
 	case json.Unmarshal(text, &resp) != nil || len(resp.Offsets) != 1:
 		c.fail("error-code", "node %d acknowledges record %d with %s", broker, e.id, text)
