@@ -195,7 +195,13 @@ func (p *Partition) Leadership() (log *storage.Log, epoch int32, leads bool) {
 }
 
 // CopyLimit returns the offset below which the records are committed, and all their transactions
-// have ended. Unlike the last stable offset it may lie among condemned records.
+// have committed markers. Unlike the last stable offset it may lie among condemned records.
 func (p *Partition) CopyLimit(log *storage.Log) int64 {
-	return p.watermarks.bounds.Load().lastStable(log.StartOffset())
+	b := p.watermarks.bounds.Load()
+	// After a start, the last stable offset may pass a transaction whose marker only this log has.
+	// If its records were copied, the next leader would abort it, see [preparer.abortOrphans].
+	if log.Producers().MayLackUnreplicatedTxns(b.hw.Offset) {
+		return log.StartOffset()
+	}
+	return b.lastStable(log.StartOffset())
 }

@@ -212,7 +212,7 @@ func (p *Producers) firstUnstable(hw int64, mirrored bool) (first Position, ok b
 
 // MayLackUnreplicatedTxns reports whether [Producers.FirstUnstable] may overlook a transaction
 // whose marker is not below the high watermark hw. Apache Kafka overlooks them too. That does no
-// harm if a coordinator writes a truncated marker again, with the same outcome.
+// harm to consumers if a coordinator writes a truncated marker again, with the same outcome.
 func (p *Producers) MayLackUnreplicatedTxns(hw int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

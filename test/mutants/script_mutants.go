@@ -35,6 +35,12 @@ var scriptMutants = []mutant{
 		script: "corrupt-during-upload.txt",
 	},
 	{
+		name: "a transaction is uploaded before its marker is committed", file: "internal/replica/remote.go",
+		old:    "if log.Producers().MayLackUnreplicatedTxns(b.hw.Offset) {",
+		new:    "if false {",
+		script: "upload-before-marker-is-committed.txt",
+	},
+	{
 		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/flush.go",
 		old:    "errors.Join(l.epochs.save(), l.seal(",
 		new:    "errors.Join(func(error) error { return nil }(l.epochs.save()), l.seal(",
