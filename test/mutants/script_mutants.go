@@ -41,6 +41,12 @@ var scriptMutants = []mutant{
 		script: "upload-before-marker-is-committed.txt",
 	},
 	{
+		name: "the ISR confirms a leader although another replica is eligible", file: "internal/broker/hosting/confirm.go",
+		old:    " && len(p.ELR)+len(p.LastKnownELR) == 0",
+		new:    "",
+		script: "eligible-replica-replaces-registry.txt",
+	},
+	{
 		name: "a producer snapshot is written before the leader epochs", file: "internal/storage/flush.go",
 		old:    "errors.Join(l.epochs.save(), l.seal(",
 		new:    "errors.Join(func(error) error { return nil }(l.epochs.save()), l.seal(",

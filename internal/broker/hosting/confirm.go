@@ -24,14 +24,20 @@ type Cluster struct {
 	MayBeStale func() bool
 }
 
-// errTooFewInSync says that all in-sync replicas have confirmed a leader, but that they are fewer
-// than min.insync.replicas. Another replica may then have been elected.
+// errTooFewInSync says that all in-sync replicas have confirmed a leader, but that another replica
+// may have been elected, see [onlyISRCanLead].
 var errTooFewInSync = errors.New("too few replicas are in sync")
 
 // minISR returns how many replicas of a partition a write needs.
 func (c Cluster) minISR(img *metadata.Image, topic string, p *metadata.Partition) int {
 	settings := c.View.Config().Topic(img.Config(metadata.TopicResource(topic)))
 	return min(len(p.Replicas), settings.IntOr("min.insync.replicas", img.DefaultMinISR(p.Factor())))
+}
+
+// onlyISRCanLead reports whether the next leader of a partition is one of its in-sync replicas.
+// With min.insync.replicas=1, one that has left stays eligible until the leader has released it.
+func onlyISRCanLead(p *metadata.Partition, minISR int) bool {
+	return len(p.ISR) >= minISR && len(p.ELR)+len(p.LastKnownELR) == 0
 }
 
 // confirmEpoch returns nil if no leader of a later epoch than img has for a partition has
@@ -52,7 +58,8 @@ func (c Cluster) confirmEpoch(ctx context.Context, img *metadata.Image, topic st
 	}
 	minISR := c.minISR(img, topic, p)
 	inSync := func(id int32) bool { return slices.Contains(p.ISR, id) }
-	confirmed := func() bool { return len(left) < minISR || len(p.ISR) >= minISR && !slices.ContainsFunc(left, inSync) }
+	isrSuffices := onlyISRCanLead(p, minISR)
+	confirmed := func() bool { return len(left) < minISR || isrSuffices && !slices.ContainsFunc(left, inSync) }
 
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -61,13 +68,13 @@ func (c Cluster) confirmEpoch(ctx context.Context, img *metadata.Image, topic st
 	running.Go(func() { // a replica that has left the ISR may never respond
 		_ = c.View.Await(ctx, func(img *metadata.Image) bool {
 			now := img.PartitionByName(topic, partition)
-			return now == nil || now.LeaderEpoch != p.LeaderEpoch || !slices.Equal(now.ISR, p.ISR)
+			return now == nil || now.LeaderEpoch != p.LeaderEpoch || !slices.Equal(now.ISR, p.ISR) || onlyISRCanLead(now, minISR) != isrSuffices
 		})
 		cancel()
 	})
 	responses, pending := make(chan epochResponse, len(left)), 0
 	for _, id := range left {
-		if inSync(id) || len(p.ISR) < minISR {
+		if inSync(id) || !isrSuffices {
 			pending++
 			running.Go(func() { responses <- epochResponse{id, c.askEpoch(ctx, id, topic, partition, p.LeaderEpoch)} })
 		}
