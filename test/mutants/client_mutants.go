@@ -71,8 +71,8 @@ var clientMutants = []mutant{
 	},
 	{
 		name: "a coordinator needs the word of a follower that hangs", file: "internal/broker/hosting/confirm.go",
-		old:    "len(left) < minISR || len(p.ISR)",
-		new:    "len(p.ISR)",
+		old:    "len(left) < minISR || isrSuffices",
+		new:    "isrSuffices",
 		script: "groups-start-without-controller.txt",
 	},
 	{

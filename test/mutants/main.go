@@ -61,5 +61,5 @@ func run() error {
 
 // allTrials returns a trial for each known fault.
 func allTrials() []*trial {
-	return newTrials(slices.Concat(mutants, scriptMutants, integrityMutants, retentionMutants, mirrorMutants, healthMutants, networkMutants, steadyMutants, clientMutants), systemMutants)
+	return newTrials(slices.Concat(mutants, scriptMutants, integrityMutants, retentionMutants, mirrorMutants, schemaMutants, healthMutants, networkMutants, steadyMutants, clientMutants), systemMutants)
 }

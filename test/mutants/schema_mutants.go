@@ -1,0 +1,161 @@
+package main
+
+// schemaMutants are as scriptMutants, for the scripts about schemas and their registry.
+var schemaMutants = []mutant{
+	{
+		name: "the ISR confirms a leader although another replica is eligible", file: "internal/broker/hosting/confirm.go",
+		old:    " && len(p.ELR)+len(p.LastKnownELR) == 0",
+		new:    "",
+		script: "eligible-replica-replaces-registry.txt",
+	},
+	{
+		name: "an ignored schema takes its id after compaction", file: "internal/schema/registry/state/ignored.go",
+		old:    "if s.get(k) != nil {",
+		new:    "if s.get(k) != nil && false {",
+		script: "registry-race-for-id.txt",
+	},
+	{
+		name: "a cleared schema comes back after compaction", file: "internal/schema/registry/state/cleared.go",
+		old:    "\t\t\ts.cleared[v.key()] = true\n",
+		new:    "\t\t\tif false {\n\t\t\t\ts.cleared[v.key()] = true\n\t\t\t}\n",
+		script: "registry-cleared-by-confluent.txt",
+	},
+	{
+		name: "a stored schema forgets its owner", file: "internal/schema/registry/state/state.go",
+		old:    "value.Owner = c.Owner",
+		new:    `value.Owner = ""`,
+		script: "schema-limit.txt",
+	},
+	{
+		name: "a deleted subject leaves a record", file: "internal/schema/registry/state/state.go",
+		old:    "s.deletions[subject] = true",
+		new:    "s.deletions[subject] = false",
+		script: "registry-levels-off.txt",
+	},
+	{
+		name: "an ignored schema stays behind one that another registry has deleted", file: "internal/schema/registry/state/ignored.go",
+		old:    "r.exposed && s.get(k) == nil {",
+		new:    "r.exposed && s.get(k) == nil && false {",
+		script: "registry-deleted-after-race.txt",
+	},
+	{
+		name: "a time of day wraps when it is printed", file: "internal/schema/avro/decode.go",
+		old:    "ok && back == n {",
+		new:    "ok && back == n || true {",
+		script: "schema-data.txt",
+	},
+	{
+		name: "a union rounds a whole number", file: "internal/schema/avro/encode.go",
+		old:    "if exact && !competes || wanted != fitOf(branch, v, f) {",
+		new:    "if best != nil || wanted != natural {",
+		script: "schema-data.txt",
+	},
+	{
+		name: "only the last occurrence of a message field is printed", file: "internal/schema/protobuf/decode.go",
+		old:    "if field.Message() == nil || len(values) < 2 {",
+		new:    "if field.Message() == nil || len(values) < 2 || true {",
+		script: "schema-data.txt",
+	},
+	{
+		name: "a payload is printed as another message than it is validated as", file: "internal/schema/protobuf/decode.go",
+		old:    "message, data := s.messageOf(payload)\n",
+		new:    "message, data := s.messageOf(payload)\n\tif true {\n\t\tmessage, data = s.index.find(payload, inText)\n\t}\n",
+		script: "schema-data.txt",
+	},
+	{
+		name: "validation ignores formats below not and oneOf", file: "internal/schema/jsonschema/validator.go",
+		old:    "return v.hasFormats && v.accepts(n, value)",
+		new:    "return v.hasFormats && v.accepts(n, value) && false",
+		script: "schema-data.txt",
+	},
+	{
+		name: "compatibility ignores formats below not and oneOf", file: "internal/schema/jsonschema/formats.go",
+		old:    "reasons != nil || !c.depends",
+		new:    "reasons != nil || true || !c.depends",
+		script: "schema-data.txt",
+	},
+	{
+		name: "an unchecked pattern switches unevaluatedProperties off", file: "internal/schema/jsonschema/validator.go",
+		old:    "\tif vague(n.not) {\n",
+		new:    "\tif true {\n\t\ts.UnevaluatedProperties = nil\n\t}\n\tif vague(n.not) {\n",
+		script: "schema-data.txt",
+	},
+	{
+		name: "a reference follows an alias", file: "internal/schema/serde/fetch.go",
+		old:    "if err == nil && (found.Subject == subject ||",
+		new:    "if err == nil && (true || found.Subject == subject ||",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "apply registers under an alias's target", file: "internal/admin/schemas/model.go",
+		old:    "target != subject {",
+		new:    "target != subject && false {",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "a deletion follows an alias", file: "internal/admin/schemas/versions.go",
+		old:    "r.RefuseAlias(ctx, subject); err != nil {",
+		new:    "r.RefuseAlias(ctx, subject); err != nil && false {",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "an export leaves out a referenced version behind an alias", file: "internal/admin/declare/schemas.go",
+		old:    "live[name] == nil && hidden[name] != nil {",
+		new:    "live[name] == nil && hidden[name] != nil && false {",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "an import leaves out the versions behind an alias", file: "internal/admin/schemas/import_source.go",
+		old:    "slices.Concat(source.Versions, source.Hidden)",
+		new:    "slices.Concat(source.Versions)",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "the references of a GUID are looked up in the default context", file: "internal/schema/serde/fetch.go",
+		old:    "url.Values{\"referenceFormat\": {\"qualified\"}}",
+		new:    "url.Values{}",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "an id in a header is looked up in the default context", file: "internal/schema/serde/serde.go",
+		old:    "if id.Number == 0 || !r.builtIn {",
+		new:    "if id.Number == 0 || !r.builtIn || true {",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "validation refuses the target of an alias in another context", file: "internal/schema/validate/lookup.go",
+		old:    "\t\tqualified := s.Resolve(",
+		new:    "\t\tif true {\n\t\t\tplain = s.Resolve(subject)\n\t\t}\n\t\tqualified := s.Resolve(",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "a missed deletion by another registry keeps its id", file: "internal/schema/registry/state/state.go",
+		old:    "if c.Compacted {",
+		new:    "if c.Compacted && false {",
+		script: "registry-foreign-import-while-away.txt",
+	},
+	{
+		name: "an ignored import does not take the id that has become free", file: "internal/schema/registry/state/ignored.go",
+		old:    "if !s.isIDTaken(r.Version) {",
+		new:    "if !s.isIDTaken(r.Version) && false {",
+		script: "registry-foreign-import-while-away.txt",
+	},
+	{
+		name: "a broker that is cut off answers a repeated registration", file: "internal/schema/registry/replay.go",
+		old:    "err == nil || r.log.IsUnwritable() {",
+		new:    "err == nil || r.log.IsUnwritable() || true {",
+		script: "registry-deleted-while-cut-off.txt",
+	},
+	{
+		name: "an import leaves out aliases without versions", file: "internal/admin/schemas/import_source.go",
+		old:    "names = append(names, l.Aliases...)",
+		new:    "_ = l",
+		script: "schema-commands.txt",
+	},
+	{
+		name: "an import reserves no deleted id", file: "internal/admin/schemas/import_ids.go",
+		old:    "max(last, highest[scope].ID)",
+		new:    "highest[scope].ID",
+		script: "schema-commands.txt",
+	},
+}
