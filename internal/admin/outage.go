@@ -14,7 +14,8 @@ import (
 )
 
 // An Outage is a period in which requests fail repeatedly, because a partition has no leader
-// or is about to get another one. The zero value is ready.
+// or is about to get another one. It is for callers that see only the errors, and not the
+// successes between them. The zero value is ready.
 type Outage struct{ began, last time.Time }
 
 // outageEnds is how long after the last error an outage is over.
@@ -28,9 +29,11 @@ func (o *Outage) Tolerates(err error, timeout time.Duration) bool {
 		o.began = now
 	}
 	o.last = now
-	if now.Sub(o.began) > timeout {
-		return false
-	}
+	return now.Sub(o.began) <= timeout && IsTransient(err)
+}
+
+// IsTransient reports whether an error may end when a partition has its next leader.
+func IsTransient(err error) bool {
 	for _, moving := range []error{kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.OffsetNotAvailable} {
 		if errors.Is(err, moving) {
 			return true

@@ -51,16 +51,17 @@ func (a *app) planConsume(ctx context.Context, c consumeFlags) (p consumePlan, e
 
 // awaitRanges is findRanges, tried again while partitions have no leader that answers.
 func (a *app) awaitRanges(ctx context.Context, c consumeFlags, p *consumePlan) error {
-	var o admin.Outage
-	for tries := 1; ; tries++ {
+	var failed time.Time // for the first time
+	for {
 		err := a.findRanges(ctx, c, p)
-		if err == nil || !o.Tolerates(err, a.retryTimeout()) {
+		if err == nil || !admin.IsTransient(err) {
 			return err
 		}
-		if tries == 1 {
+		if failed.IsZero() {
+			failed = time.Now()
 			a.note("%s; retrying for %s", err, a.retryTimeout())
 		}
-		if sleep.For(ctx, retryPause) != nil {
+		if time.Since(failed) > a.retryTimeout() || sleep.For(ctx, retryPause) != nil {
 			return err
 		}
 	}

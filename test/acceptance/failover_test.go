@@ -68,7 +68,7 @@ func TestFailover(t *testing.T) {
 }
 
 // TestConsumeWaitsForLeader: a consumer that is started while its partition has no leader waits for
-// one.
+// one, and gives up if none comes.
 func TestConsumeWaitsForLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -86,7 +86,14 @@ func TestConsumeWaitsForLeader(t *testing.T) {
 	if err := consume.Start(); err != nil {
 		t.Fatal(err)
 	}
-	notes.await(t, "retrying for")
+	// A first attempt lists three kinds of offsets, each for up to --timeout.
+	ctx, cancel := context.WithTimeout(t.Context(), 2*answerWithin)
+	defer cancel()
+	text, err := ottlaCommand(ctx, t, "consume", topic, "-n", "1", "-b", c.address(2), "--timeout", "4s").CombinedOutput()
+	if err == nil || ctx.Err() != nil {
+		t.Errorf("a consumer with a short timeout ended with %v: %s", err, text)
+	}
+	notes.awaitFor(t, "retrying for", 2*answerWithin)
 	c.start(0)
 	c.start(1)
 	if err := consume.Wait(); err != nil || out.String() != "x\n" {

@@ -62,7 +62,6 @@ func (c *Cursor) Refresh(ctx context.Context) error { return c.load(ctx, -1) }
 
 // load reads the chunk at an offset. It waits for a whole batch if the log has that offset.
 func (c *Cursor) load(ctx context.Context, offset int64) error {
-	var outage admin.Outage
 	pause := sleep.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for began := time.Now(); ; {
 		chunk, err := c.Read(ctx, offset)
@@ -73,7 +72,7 @@ func (c *Cursor) load(ctx context.Context, offset int64) error {
 		if err == nil { // the broker may still be reading its tiered storage
 			err = fmt.Errorf("no batch at offset %d: %w", offset, context.DeadlineExceeded)
 		}
-		if time.Since(began) > c.RetryFor || !outage.Tolerates(err, c.RetryFor) {
+		if time.Since(began) > c.RetryFor || !admin.IsTransient(err) {
 			return err
 		}
 		if err := pause.Wait(ctx); err != nil {
