@@ -128,31 +128,16 @@ func (rs Results) Failed() Results {
 	return slices.DeleteFunc(slices.Clone(rs), func(l Line) bool { return l.Error == "" })
 }
 
-// origin returns a sentence with the commit, the rounds and the machine of the results. Of a
-// further run it also names the workloads.
+// origin returns a sentence with the commit, the rounds and the machine of the results.
 func (rs Results) origin() string {
 	var runs []string
 	for _, l := range rs {
 		if t := l.Text; l.About {
-			which := ""
-			if len(runs) > 0 {
-				which = "`" + strings.Join(rs.workloadsOf(l.Run), "`, `") + "` "
-			}
-			runs = append(runs, which+fmt.Sprintf("at commit `%s` with `ROUNDS=%s`, on %s cores of %s with %s GB of memory and %s",
+			runs = append(runs, fmt.Sprintf("at commit `%s` with `ROUNDS=%s`, on %s cores of %s with %s GB of memory and %s",
 				t["commit"], t["rounds"], t["cores"], t["cpu"], t["memory_gb"], t["filesystem"]))
 		}
 	}
 	return "Measured " + strings.Join(runs, "; and ") + "."
-}
-
-// workloadsOf returns the names of the workloads that a run has measured.
-func (rs Results) workloadsOf(run string) (names []string) {
-	for _, l := range rs {
-		if l.Run == run && !l.About && !slices.Contains(names, l.Of) {
-			names = append(names, l.Of)
-		}
-	}
-	return names
 }
 
 // A Stat sums up the rounds of one figure. N is 0 if it was not measured.
