@@ -39,7 +39,6 @@ var clusterIncidents = []incident{
 		writeTableStores, checks{"both tables continue": checkTableStores}},
 	{"table-rebuilds", nil, writeRebuilds, checks{"both tables continue": checkRebuilds}},
 	{"owners", nil, writeOwners, checks{"memory counts for the creator": checkOwners}},
-	{"audit-trail", []string{"data/ottla-audit"}, writeAuditTrail, checks{"the entries stay": checkAuditTrail}},
 }
 
 func (s site) tiered() site {

@@ -464,3 +464,18 @@ func checkPolicies(t *testing.T, n *dataNode) {
 	}
 	n.create(t, "shop.new", "compression.type=zstd")
 }
+
+// writeChosenMinimum leaves a min.insync.replicas of 1. Unless the metadata also says that it was
+// chosen, that value counts as not set.
+func writeChosenMinimum(t *testing.T, n *dataNode) {
+	n.run(t, "config", "set", "cluster", "min.insync.replicas=1", "--yes")
+	checkChosenMinimum(t, n)
+}
+
+func checkChosenMinimum(t *testing.T, n *dataNode) {
+	await(t, "[{1 cluster}] <nil>", func() string {
+		var settings []struct{ Value, Source string }
+		err := askJSON(t, n.address, &settings, "config", "get", "cluster", "min.insync.replicas")
+		return words(settings, err)
+	})
+}

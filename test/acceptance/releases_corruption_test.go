@@ -21,7 +21,7 @@ import (
 
 // corruptionIncidents are those in which a disk loses or corrupts bytes.
 var corruptionIncidents = []incident{
-	{"power-failure", []string{"data/ottla-journal", "data/t-0/ottla-journal.*.deleted", "data/ottla-ballast"},
+	{"power-failure", []string{journalFile, "data/t-0/ottla-journal.*.deleted", "data/ottla-ballast"},
 		writePowerFailure, checks{"the journal is replayed": checkPowerFailure}},
 	{"corrupt-journal", []string{"data/ottla-journal.*.quarantine", "data/t-0/ottla-incomplete"},
 		writeCorruptJournal, checks{"the log is incomplete": checkIncomplete, "the journal expires": checkQuarantinedJournal}},
@@ -43,7 +43,8 @@ var corruptionIncidents = []incident{
 		"the segment list":        func(t *testing.T, s site) { checkSegmentList(t, s, "ottla-segments-copy.deleted") },
 		"the segment list's copy": func(t *testing.T, s site) { checkSegmentList(t, s, "ottla-segments.deleted") },
 	}},
-	{"overlapping-commits", []string{"data/ottla-journal"}, writeOverlap, checks{"the journal is replayed": checkOverlap}},
+	{"overlapping-commits", []string{journalFile}, writeOverlap, checks{"the journal is replayed": checkOverlap}},
+	{"compressed-commit", []string{journalFile}, writeCompressedCommit, checks{"the journal is replayed": checkCompressedCommit}},
 	{"losses", []string{
 		"data/tail-0/ottla-loss-2", "data/gap-0/*.log.1-2.torn",
 		"data/accepted-tail-0/ottla-loss-2", "data/accepted-tail-0/ottla-accepted-2-2", "data/accepted-gap-0/ottla-accepted-1-2",
@@ -116,16 +117,26 @@ func checkPowerFailure(t *testing.T, s site) {
 // journalBlockBytes is the size of a block in ottla-journal. The first two have the header.
 const journalBlockBytes = 4096
 
-// writeOverlap leaves three acknowledged records that only the journal has, in commits that were in
-// flight together. Commits overlap only on a slow disk, and once the release has measured that.
-func writeOverlap(t *testing.T, s site) {
-	const journal, versionPos, inFlightPos = "data/ottla-journal", 11, 12
-	n := s.traced("-P", s.path(journal), "-e", "inject=/^pwrite:delay_enter=300ms").start(t)
+const journalFile = "data/ottla-journal"
+
+// startOnSlowDisk returns a node whose commits overlap and are compressed. For that it must have
+// measured a slow commit, and have raised the version of its journal.
+func (s site) startOnSlowDisk(t *testing.T) *dataNode {
+	const versionPos = 11
+	n := s.traced("-P", s.path(journalFile), "-e", "inject=/^pwrite:delay_enter=300ms").start(t)
 	w := n.create(t, "measured")
-	await(t, "2", func() string {
+	await(t, "3", func() string {
 		w.produce("measured", newBatch("a").bytes())
-		return words(readText(t, s.path(journal))[versionPos])
+		return words(readText(t, s.path(journalFile))[versionPos])
 	})
+	return n
+}
+
+// writeOverlap leaves three acknowledged records that only the journal has, in commits that were in
+// flight together.
+func writeOverlap(t *testing.T, s site) {
+	const inFlightPos = 12
+	n := s.startOnSlowDisk(t)
 	n.create(t, "t")
 	segment := s.path(segmentFile("t", 0, ".log"))
 	var waiting []*wire
@@ -142,7 +153,7 @@ func writeOverlap(t *testing.T, s site) {
 	}
 	n.kill()
 	must(t, os.Truncate(segment, 0))
-	for block := range slices.Chunk([]byte(readText(t, s.path(journal)))[2*journalBlockBytes:], journalBlockBytes) {
+	for block := range slices.Chunk([]byte(readText(t, s.path(journalFile)))[2*journalBlockBytes:], journalBlockBytes) {
 		if block[inFlightPos] > 0 && bytes.Contains(block, []byte("third")) {
 			return
 		}
@@ -153,6 +164,27 @@ func writeOverlap(t *testing.T, s site) {
 func checkOverlap(t *testing.T, s site) {
 	equal(t, "the recorded segment", readText(t, s.path(segmentFile("t", 0, ".log"))), "")
 	s.eachStart(t, func(n *dataNode) { equal(t, "records", n.readAll(t, "t", 2), "0:=first 1:=second 2:=third") })
+}
+
+// compressible is large enough for a compressed commit, and too small to bypass the journal.
+var compressible = strings.Repeat("again ", 4000)
+
+// writeCompressedCommit leaves an acknowledged record that only a compressed commit has.
+func writeCompressedCommit(t *testing.T, s site) {
+	n := s.startOnSlowDisk(t)
+	n.create(t, "t").produce("t", newBatch(compressible).bytes())
+	n.kill()
+	must(t, os.Truncate(s.path(segmentFile("t", 0, ".log")), 0))
+	if strings.Contains(readText(t, s.path(journalFile)), compressible) {
+		t.Fatal("the commit is not compressed")
+	}
+}
+
+func checkCompressedCommit(t *testing.T, s site) {
+	equal(t, "the recorded segment", readText(t, s.path(segmentFile("t", 0, ".log"))), "")
+	s.eachStart(t, func(n *dataNode) {
+		equal(t, "records", strings.ReplaceAll(n.readAll(t, "t", 0), compressible, "large"), "0:=large")
+	})
 }
 
 // writeAborted creates a topic with one record of a transaction, and the marker that aborts it. It

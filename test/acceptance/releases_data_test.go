@@ -69,6 +69,9 @@ var dataContents = []dataContent{
 	{name: "topic policies", needs: "command ottla policy", write: writePolicies, check: checkPolicies},
 	{name: "dead letters", needs: "command ottla group replay", write: writeDeadLetters, check: checkDeadLetters, settings: shareSettings},
 	{name: "tables", needs: "command ottla table", write: writeTables, check: checkTables, settings: tieredSettings},
+	{name: "built-in dead letters", needs: "command ottla events", write: writeBuiltInDeadLetters, check: checkBuiltInDeadLetters, settings: shareSettings},
+	{name: "holds", needs: "key broker ottla.retention.wait.for.readers", write: writeHolds, check: checkHolds, settings: shareSettings},
+	{name: "chosen minimum of replicas", needs: "command ottla events", write: writeChosenMinimum, check: checkChosenMinimum},
 }
 
 // contentsFor returns the contents that a build with this surface can write.

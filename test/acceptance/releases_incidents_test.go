@@ -34,7 +34,7 @@ type incident struct {
 
 type checks map[string]func(t *testing.T, s site)
 
-var incidents = slices.Concat(corruptionIncidents, interruptionIncidents, clusterIncidents)
+var incidents = slices.Concat(corruptionIncidents, interruptionIncidents, clusterIncidents, historyIncidents)
 
 // A site is a directory that has log directories, and the build of ottla that runs on them.
 type site struct {

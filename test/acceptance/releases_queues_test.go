@@ -153,3 +153,47 @@ func readDeadLetters(t *testing.T, n *dataNode, count int) string {
 	}
 	return words(letters...)
 }
+
+var defaultQueue = queue{"packers", "parcels"}
+
+// writeBuiltInDeadLetters leaves a rejected job of a group that names no dead-letter topic.
+func writeBuiltInDeadLetters(t *testing.T, n *dataNode) {
+	produceHourly(n.create(t, defaultQueue.topic), defaultQueue.topic, "a=0", "b=1")
+	defaultQueue.join(t, n)
+	defaultQueue.work(t, n, 0, state.Reject, state.Accept)
+	defaultQueue.awaitStart(t, n, 2) // so the letter is not written again after a crash
+}
+
+func checkBuiltInDeadLetters(t *testing.T, n *dataNode) {
+	defaultQueue.awaitStart(t, n, 2)
+	n.run(t, "group", "replay", defaultQueue.group, "--yes")
+	equal(t, "jobs after a replay", n.readAll(t, defaultQueue.topic, 2), "0:a=0 1:b=1 2:a=0")
+}
+
+var lateQueue = queue{"latecomers", "backlog"}
+
+// writeHolds trims a topic beyond the jobs that its group has finished. Only the group's hold
+// remembers that.
+func writeHolds(t *testing.T, n *dataNode) {
+	w := n.create(t, lateQueue.topic)
+	produceHourly(w, lateQueue.topic, "a=0", "b=1", "c=2")
+	lateQueue.join(t, n)
+	lateQueue.work(t, n, 0, state.Accept, state.Release, state.Release)
+	lateQueue.awaitStart(t, n, 1)
+	equal(t, "DeleteRecords", errorName(call[*kmsg.DeleteRecordsResponse](w, deleteRecordsOf(lateQueue.topic, 2)).Topics[0].Partitions[0].ErrorCode), none)
+	checkHolds(t, n)
+}
+
+func checkHolds(t *testing.T, n *dataNode) {
+	await(t, "[{[{backlog 1 1}]}] <nil>", func() string {
+		var described []struct {
+			Missed []struct {
+				Topic string
+				First int64 `json:"first_offset"`
+				Last  int64 `json:"last_offset"`
+			}
+		}
+		err := askJSON(t, n.address, &described, "group", "describe", lateQueue.group)
+		return words(described, err)
+	})
+}

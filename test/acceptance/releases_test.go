@@ -22,6 +22,7 @@ import (
 
 	"ottla"
 	"ottla/internal/cli"
+	"ottla/internal/observe/history"
 	"ottla/test/testenv"
 )
 
@@ -200,14 +201,18 @@ func readText(t *testing.T, path string) string {
 }
 
 // pack writes a directory to a .tar.gz. Unlike git, that keeps empty directories and the times of
-// files, and preallocated files take no space. No file may contain the directory's path.
+// files, and preallocated files take no space. No file may contain the directory's path. Charts
+// have it once they have sampled a disk; those are removed, as an operator may do.
 func pack(t *testing.T, dir, archive string) {
 	t.Helper()
 	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && strings.Contains(readText(t, path), dir) {
-			return fmt.Errorf("%s contains a path of this machine", path)
+		switch {
+		case err != nil || entry.IsDir() || !strings.Contains(readText(t, path), dir):
+			return err
+		case strings.HasPrefix(entry.Name(), history.FilePrefix):
+			return os.Remove(path)
 		}
-		return err
+		return fmt.Errorf("%s contains a path of this machine", path)
 	}))
 	f, err := os.Create(archive)
 	must(t, err)
