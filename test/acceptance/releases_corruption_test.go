@@ -119,15 +119,20 @@ const journalBlockBytes = 4096
 
 const journalFile = "data/ottla-journal"
 
-// startOnSlowDisk returns a node whose commits overlap and are compressed. For that it must have
-// measured a slow commit, and have raised the version of its journal.
+// compressible is large enough for a compressed commit, and too small to bypass the journal.
+var compressible = strings.Repeat("again ", 4000)
+
+// startOnSlowDisk returns a node whose commits overlap and are compressed. Both begin once it has
+// measured a small commit on an idle disk.
 func (s site) startOnSlowDisk(t *testing.T) *dataNode {
-	const versionPos = 11
 	n := s.traced("-P", s.path(journalFile), "-e", "inject=/^pwrite:delay_enter=300ms").start(t)
 	w := n.create(t, "measured")
-	await(t, "3", func() string {
+	uncompressed := func() int { return strings.Count(readText(t, s.path(journalFile)), compressible) }
+	await(t, "0", func() string {
 		w.produce("measured", newBatch("a").bytes())
-		return words(readText(t, s.path(journalFile))[versionPos])
+		before := uncompressed()
+		w.produce("measured", newBatch(compressible).bytes())
+		return words(uncompressed() - before)
 	})
 	return n
 }
@@ -166,16 +171,13 @@ func checkOverlap(t *testing.T, s site) {
 	s.eachStart(t, func(n *dataNode) { equal(t, "records", n.readAll(t, "t", 2), "0:=first 1:=second 2:=third") })
 }
 
-// compressible is large enough for a compressed commit, and too small to bypass the journal.
-var compressible = strings.Repeat("again ", 4000)
-
 // writeCompressedCommit leaves an acknowledged record that only a compressed commit has.
 func writeCompressedCommit(t *testing.T, s site) {
 	n := s.startOnSlowDisk(t)
-	n.create(t, "t").produce("t", newBatch(compressible).bytes())
+	n.create(t, "t").produce("t", newBatch(compressible+"last").bytes())
 	n.kill()
 	must(t, os.Truncate(s.path(segmentFile("t", 0, ".log")), 0))
-	if strings.Contains(readText(t, s.path(journalFile)), compressible) {
+	if strings.Contains(readText(t, s.path(journalFile)), compressible+"last") {
 		t.Fatal("the commit is not compressed")
 	}
 }
@@ -183,7 +185,7 @@ func writeCompressedCommit(t *testing.T, s site) {
 func checkCompressedCommit(t *testing.T, s site) {
 	equal(t, "the recorded segment", readText(t, s.path(segmentFile("t", 0, ".log"))), "")
 	s.eachStart(t, func(n *dataNode) {
-		equal(t, "records", strings.ReplaceAll(n.readAll(t, "t", 0), compressible, "large"), "0:=large")
+		equal(t, "records", strings.ReplaceAll(n.readAll(t, "t", 0), compressible, "… "), "0:=… last")
 	})
 }
 
