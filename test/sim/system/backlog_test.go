@@ -325,7 +325,8 @@ func (r *replicaFiles) dueUpload() string {
 		return ""
 	}
 	for _, s := range r.stable {
-		if s.base > r.lastTiered && len(s.batches) > 0 {
+		// The leader lists no offset below the log start as tiered, so it hides a trimmed copy.
+		if s.base > r.lastTiered && s.next > r.start && len(s.batches) > 0 {
 			return fmt.Sprintf("has not copied the sealed segment %d", s.base)
 		}
 	}
