@@ -280,7 +280,11 @@ func (r *scanner) lostSector(damage *corruption) (bool, error) {
 // A CRC is linear: one changed byte, i bytes before the end, changes the CRC by that byte's table
 // entry, moved on by i zero bytes. So the difference is moved back a byte at a time, until it is a
 // table entry or the batch ends.
+//
+// A lost sector can give the same difference by chance, since each byte of the batch has 255 of the
+// 2³². At 1 MB that is one torn write in 17. So a large batch may differ only by a single bit.
 func (r *scanner) oneByteOff(damage *corruption) (bool, error) {
+	const smallBatch = 8 << 10 // bytes; the chance is one in 2,000
 	size := damage.to - damage.from
 	if size < record.HeaderSize {
 		return false, nil
@@ -307,7 +311,7 @@ func (r *scanner) oneByteOff(damage *corruption) (bool, error) {
 	}
 	for range size - crcStart {
 		i := byTop[difference>>24]
-		if difference == castagnoli[i] {
+		if difference == castagnoli[i] && (size <= smallBatch || bits.OnesCount8(i) == 1) {
 			return true, nil
 		}
 		difference = (difference^castagnoli[i])<<8 | uint32(i)

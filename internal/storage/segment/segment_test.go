@@ -504,6 +504,37 @@ func TestLostWrite(t *testing.T) {
 	}
 }
 
+// In a large batch, the CRC of a lost sector often equals that of some changed byte. So only a
+// changed bit counts there.
+func TestLostWriteInLargeBatch(t *testing.T) {
+	const sectors = 400
+	rng, value := rand.New(rand.NewPCG(1, 1)), make([]byte, sectors*sectorSize)
+	lost := func(b []byte) bool {
+		lost, err := newScanner(bytes.NewReader(b), "", 0, int64(len(b))).lostWrite(&corruption{0, int64(len(b)), Damage{From: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return lost
+	}
+	zeros, _ := batchAt(t, 1, value)
+	for bit := range 8 {
+		b := bytes.Clone(zeros)
+		if b[rng.IntN(len(b))] ^= 1 << bit; lost(b) {
+			t.Errorf("a change of bit %d counts as a lost write", bit)
+		}
+	}
+	for i := range value {
+		value[i] = byte(1 + rng.IntN(255))
+	}
+	written, _ := batchAt(t, 1, value)
+	for sector := range sectors {
+		b := bytes.Clone(written)
+		if clear(b[sector*sectorSize:][:sectorSize]); !lost(b) {
+			t.Errorf("sector %d was lost and counts as corrupt", sector)
+		}
+	}
+}
+
 // A base offset of zeros at the end of a sector is restored. It is corruption only if it was
 // synced.
 func TestTornBaseOffset(t *testing.T) {
