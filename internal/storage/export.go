@@ -171,6 +171,9 @@ func (l *Log) export(from, upTo int64) (*Export, error) {
 	if gap, ok := l.Integrity().NextMissing(max(s.Base, l.LocalStart()), false); ok && gap.From < next { // other replicas would delete their records for the copy
 		return nil, nil
 	}
+	if l.Integrity().AwaitsProducersIn(l.StartOffset(), next) { // other replicas would restore theirs from the copy's snapshot
+		return nil, nil
+	}
 	p, err := s.Pin()
 	if err != nil {
 		return nil, err

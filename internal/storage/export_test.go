@@ -114,6 +114,37 @@ func TestExportedProducersOfRemoteSegments(t *testing.T) {
 	}
 }
 
+// A snapshot lacks the producers of an earlier segment whose repair is pending. Other replicas
+// would restore theirs from it.
+func TestExportAfterSkippedBatch(t *testing.T) {
+	fsys, c := newMem(t), testConfig()
+	c.SegmentBytes = 1500
+	l := open(t, fsys, LogOptions{Config: c})
+	for id := int64(0); len(l.Segments()) < 3; id++ {
+		b, h := build(t, record.BatchOptions{Producer: &record.ProducerState{ID: id}}, 10, 10, 1)
+		if _, err := l.AppendAsLeader(b, h, LeaderAppend{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	segments := l.Segments()
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, offset := range []int64{segments[1].BaseOffset, segments[2].BaseOffset, l.End().Offset} {
+		if err := fsys.Remove(l.producers.snapshotPath(offset)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	overwrite(t, fsys, segments[0].Path, record.HeaderSize, 0xff)
+	l = open(t, fsys, LogOptions{Config: c})
+	if err := l.Flush(l.End().Offset); err != nil || !l.Integrity().AwaitsProducers() {
+		t.Fatalf("flush: %v; or the producer state has skipped nothing", err)
+	}
+	if e, err := l.Export(segments[1].BaseOffset, l.End().Offset); e != nil || err != nil {
+		t.Errorf("exported: %t, %v; want it to wait", e != nil, err)
+	}
+}
+
 // checkExport makes a log of the Export's files, and compares it with l, cut at the same place.
 func checkExport(t *testing.T, l *Log, e *Export) {
 	t.Helper()

@@ -179,6 +179,12 @@ func (s *State) HasUnresolved() bool {
 // lacks.
 func (s *State) AwaitsProducers() bool { return s.FirstAwaited(0) < math.MaxInt64 }
 
+// AwaitsProducersIn reports whether the producer state lacks batches of the offsets [from, to) that
+// a repair, a replay or the object store will still supply. A snapshot at to then lacks them too.
+func (s *State) AwaitsProducersIn(from, to int64) bool {
+	return slices.ContainsFunc(s.All(), func(r Range) bool { return r.Unreplayed && r.Overlaps(from, to) && !s.IsGivenUp(r) })
+}
+
 // FirstAwaited returns where the first range of such batches begins at or after offset from;
 // math.MaxInt64 if there is none.
 func (s *State) FirstAwaited(from int64) int64 {
