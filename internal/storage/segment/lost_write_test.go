@@ -14,7 +14,7 @@ import (
 func TestLostWrite(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	const offset = 0x1234 // two bytes of it are no zeros
-	sound, _ := batchAt(t, offset, append([]byte("text"), make([]byte, 3000)...))
+	intact, _ := batchAt(t, offset, append([]byte("text"), make([]byte, 3000)...))
 	full := make([]byte, 3000)
 	for i := range full {
 		full[i] = byte(1 + rng.IntN(255))
@@ -30,8 +30,8 @@ func TestLostWrite(t *testing.T) {
 		}
 		return lost
 	}
-	for at := range sound {
-		b := bytes.Clone(sound)
+	for at := range intact {
+		b := bytes.Clone(intact)
 		b[at] ^= byte(1 + rng.IntN(255))
 		if lost(b, 0) {
 			t.Errorf("a change of byte %d counts as a lost write", at)
@@ -41,14 +41,14 @@ func TestLostWrite(t *testing.T) {
 		b := bytes.Clone(written)
 		clear(b[sector*sectorSize:][:sectorSize])
 		if !lost(b, 0) {
-			t.Errorf("sector %d was lost and counts as rotten", sector)
+			t.Errorf("sector %d was lost and counts as corrupt", sector)
 		}
 	}
 	for first := 8; first < sectorSize; first++ {
 		b := bytes.Clone(written)
 		clear(b[:first])
 		if !lost(b, sectorSize-first) {
-			t.Errorf("the lost sector ends with the first %d bytes of a batch and counts as rotten", first)
+			t.Errorf("the lost sector ends with the first %d bytes of a batch and counts as corrupt", first)
 		}
 	}
 }
