@@ -81,6 +81,7 @@ func withJava(t *testing.T, s *sandbox.Setup) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Installed("java") // the one that is as new as the compiler
 	s.Share("jars", jars)
 	s.Share("classes", classes)
 }

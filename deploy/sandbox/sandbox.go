@@ -114,11 +114,26 @@ func (s *Setup) Programs(dir string) {
 	s.visible, s.programs = append(s.visible, dir), append(s.programs, dir)
 }
 
+// Installed shares the installation that a program of the machine's PATH belongs to, and puts its
+// programs on the sandbox's PATH, which otherwise has only the system's own.
+func (s *Setup) Installed(program string) {
+	s.t.Helper()
+	path, err := exec.LookPath(program)
+	s.check(err)
+	path, err = filepath.EvalSymlinks(path)
+	s.check(err)
+	s.shareInstallation(filepath.Dir(path))
+}
+
 // Conda installs a conda-forge package, given as name=version, and puts its programs on the PATH.
 func (s *Setup) Conda(spec string) {
 	s.t.Helper()
 	bin, err := testenv.Conda(s.t.Context(), spec)
 	s.check(err)
+	s.shareInstallation(bin)
+}
+
+func (s *Setup) shareInstallation(bin string) {
 	s.visible = append(s.visible, filepath.Dir(bin)) // its libraries too
 	s.Programs(bin)
 }
@@ -134,9 +149,11 @@ func (s *Setup) Debian(packages ...string) {
 // as Docker's containerd, is replaced.
 func (s *Setup) Unpack(packages ...string) (root string) {
 	s.t.Helper()
-	const script = `apt-get update -q && apt-get download -q "$@" && for deb in *.deb; do dpkg -x "$deb" . && rm "$deb"; done`
 	root, err := testenv.Dir(packages[0], []byte(strings.Join(packages, " ")), func(dir string) error {
-		cmd := exec.CommandContext(s.t.Context(), "sh", append([]string{"-ec", script, "sh"}, packages...)...)
+		if err := testenv.Apt(s.t.Context(), dir, append([]string{"download"}, packages...)...); err != nil {
+			return err
+		}
+		cmd := exec.CommandContext(s.t.Context(), "sh", "-ec", `for deb in *.deb; do dpkg -x "$deb" .; rm "$deb"; done`)
 		cmd.Dir = dir
 		return testenv.Run(cmd)
 	})

@@ -41,11 +41,8 @@ func GoProgram(ctx context.Context, spec string) (string, error) {
 // conflict with one another if they were installed. The first call takes root.
 func Unpacked(ctx context.Context, packages ...string) (root string, err error) {
 	return Dir(packages[0], []byte(strings.Join(packages, " ")), func(dir string) error {
-		if err := Run(exec.CommandContext(ctx, "apt-get", "update", "-q")); err != nil {
-			return err
-		}
-		download := []string{"install", "-y", "-q", "--no-install-recommends", "--download-only", "--reinstall", "-o", "Dir::Cache::archives=" + dir}
-		if err := Run(exec.CommandContext(ctx, "apt-get", append(download, packages...)...)); err != nil {
+		download := []string{"install", "--no-install-recommends", "--download-only", "--reinstall", "-o", "Dir::Cache::archives=" + dir}
+		if err := Apt(ctx, dir, append(download, packages...)...); err != nil {
 			return err
 		}
 		archives, err := filepath.Glob(filepath.Join(dir, "*.deb"))

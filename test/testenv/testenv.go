@@ -43,12 +43,28 @@ func Debian(ctx context.Context, packages ...string) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	if err := Run(exec.CommandContext(ctx, "apt-get", "update", "-q")); err != nil {
+	if err := Apt(ctx, "", append([]string{"install", "--no-install-recommends"}, missing...)...); err != nil {
 		return fmt.Errorf("please install %s: %w", strings.Join(missing, ", "), err)
 	}
-	install := exec.CommandContext(ctx, "apt-get", append([]string{"install", "-y", "-q", "--no-install-recommends"}, missing...)...)
-	install.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
-	return Run(install)
+	return nil
+}
+
+// Apt updates the lists of packages, and runs apt-get with args in dir. Callers take turns, also
+// those of other processes, since apt-get fails while another one runs.
+func Apt(ctx context.Context, dir string, args ...string) error {
+	unlock, err := lockedfile.MutexAt(filepath.Join(os.TempDir(), "ottla-apt.lock")).Lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	for _, args := range [][]string{{"update"}, args} {
+		cmd := exec.CommandContext(ctx, "apt-get", append([]string{"-y", "-q"}, args...)...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
+		if err := Run(cmd); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Dir returns a folder of the cache that fill has filled. source is what decides about the content,
