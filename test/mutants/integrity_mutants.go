@@ -91,4 +91,14 @@ var integrityMutants = []mutant{
 		old: "return r.Overlaps(start, firstSegment) && !s.IsGivenUp(r) })",
 		new: "return false })",
 	},
+	{
+		name: "a leader uploads a producer snapshot that lacks skipped batches", file: "internal/storage/export.go", tests: "internal/storage",
+		old: "if l.Integrity().AwaitsProducersIn(l.StartOffset(), next) {",
+		new: "if false {",
+	},
+	{
+		name: "a torn write of a large batch is taken for one changed byte", file: "internal/storage/segment/scan.go", tests: "internal/storage/segment",
+		old: "size <= smallBatch ||",
+		new: "true ||",
+	},
 }
