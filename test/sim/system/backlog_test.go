@@ -178,6 +178,7 @@ type replicaFiles struct {
 	held          int64 // see cluster.heldFrom
 
 	hasDirectory bool
+	wasTiered    bool          // tiered storage has not released the log
 	segments     []segmentFile // the active one last
 	stable       []segmentFile // those that are sealed and below the last stable offset; none outside the ISR
 	known        integrity.State
@@ -204,6 +205,7 @@ func (r *replicaFiles) read(m *machine) bool {
 		}
 		for _, f := range filesIn(disk, path.Join(dir, r.partition.String())) {
 			r.known.Load(path.Base(f.path))
+			r.wasTiered = r.wasTiered || path.Base(f.path) == "ottla-remote"
 			if base, err := strconv.ParseInt(strings.TrimSuffix(path.Base(f.path), segment.LogSuffix), 10, 64); err == nil {
 				r.segments = append(r.segments, readSegmentFile(disk, synced, f, base))
 			}
@@ -269,6 +271,10 @@ func (r *replicaFiles) dueRetention() string {
 	first, age, limit, mayGo := r.stable[0], r.config.Retention, r.config.RetentionBytes, r.config.CleanupDelete
 	if r.config.Remote {
 		age, limit, mayGo = r.config.LocalRetention, r.config.LocalRetentionBytes, first.next <= r.lastTiered+1
+	}
+	grace := time.Duration(number(r.client.settings[graceKey])) * time.Millisecond
+	if !r.config.Remote && r.wasTiered && first.next <= r.start && time.Since(first.newest) < grace {
+		return "" // it is deleted, and kept for an undeletion
 	}
 	if !r.config.Remote && first.next > r.held {
 		age = -1
