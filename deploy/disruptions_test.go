@@ -27,7 +27,7 @@ import (
 const noticeable = 2 * time.Second
 
 // lastRelease is the version that TestClusterUpgrade begins with.
-const lastRelease = "0.12.0"
+const lastRelease = "0.13.0"
 
 var runs = flag.Int("runs", 1, "how often each planned disruption is repeated")
 

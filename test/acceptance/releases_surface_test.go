@@ -72,18 +72,11 @@ func TestSurfaceBreaks(t *testing.T) {
 }
 
 // lastRelease is the release whose surface today's code must have.
-const lastRelease = "0.12.0"
+const lastRelease = "0.13.0"
 
 // withdrawn are the beginnings of the entries of lastRelease that are gone on purpose. Each has its
 // upgrade step in the changelog.
-var withdrawn = []string{
-	"command ottla cluster quorum", "flag ottla cluster quorum ", "json ottla cluster quorum ",
-	"flag ottla table resume --accept-partitions",
-	"json ottla mirror reverse $.keeps_acls",
-	"key broker ottla.bench.dir", "route /api/v1/bench", "route /bench",
-	"go Broker.NodeID", "go Broker.Info()#0.Formatted",
-	"go Broker.Info()#0.MetadataVersion.FetchVersion", "go Broker.Info()#0.MetadataVersion.ListOffsetsVersion",
-}
+var withdrawn []string
 
 // TestReleasedSurface: today's source has every command, flag, JSON field, key, metric, route,
 // chart value, API version and Go name of the last release.

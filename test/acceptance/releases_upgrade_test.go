@@ -28,7 +28,7 @@ import (
 )
 
 // upgradeFromLevel is the highest level of ottla.version of lastRelease, which may be today's too.
-const upgradeFromLevel protocol.OttlaVersion = 3
+const upgradeFromLevel protocol.OttlaVersion = 4
 
 // TestRollingUpgrade follows docs/howto/upgrade.md with a cluster of three under load: to today's
 // code, back to the release, to today's code again, and `ottla cluster upgrade`. It builds the
