@@ -24,7 +24,8 @@ import (
 // find the end of the range.
 func TestSendfile(t *testing.T) {
 	const topic, count, size = "large", 64, 500_000
-	b := startBroker(t, t.TempDir())
+	dir := t.TempDir()
+	b := startBroker(t, dir)
 	b.create(t, topic, 1)
 	p := b.newProducer(t, kgo.NoCompression())
 	for range count {
@@ -32,6 +33,7 @@ func TestSendfile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	keepInMemory(t, filepath.Join(dir, topic+"-0", "00000000000000000000.log"))
 	var sent, read int64
 	for call := range strings.Lines(strace(t, b, func() { fetchAll(t, b, topic, count) })) {
 		m := onSegment.FindStringSubmatch(call)
@@ -54,6 +56,29 @@ func TestSendfile(t *testing.T) {
 	}
 	if most := int64(count * 1000); read > most { // a header has 61 bytes, and a little more is read
 		t.Errorf("%d bytes of the segment were read, more than %d", read, most)
+	}
+}
+
+// keepInMemory locks a file in the page cache. Some machines evict pages though memory is free,
+// and the broker reads and verifies what it has to load again.
+func keepInMemory(t *testing.T, path string) {
+	t.Helper()
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mapped, err := syscall.Mmap(int(file.Fd()), 0, int(info.Size()), syscall.PROT_READ, syscall.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Munmap(mapped) }) // it fails only for a wrong address
+	if err := syscall.Mlock(mapped); err != nil {
+		t.Logf("pages may be evicted, since ulimit -l is too low to lock them: %v", err)
 	}
 }
 
