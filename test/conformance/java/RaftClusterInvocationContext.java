@@ -189,7 +189,7 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
                 "controller.listener.names", "CONTROLLER", "controller.quorum.voters", CONTROLLER + "@" + address(CONTROLLER), "log.dirs", dir.resolve("data" + id).toString(),
                 "group.initial.rebalance.delay.ms", "0", "offsets.topic.num.partitions", "5", "transaction.state.log.num.partitions", "5"));
             if (config.brokerSecurityProtocol() == SecurityProtocol.SASL_PLAINTEXT) settings.putAll(logins());
-            if (controls && config.controllerSecurityProtocol() == SecurityProtocol.PLAINTEXT) settings.remove("authorizer.class.name"); // it knows nobody by name
+            if (controls && config.controllerSecurityProtocol() == SecurityProtocol.PLAINTEXT) settings.keySet().removeAll(List.of("authorizer.class.name", "super.users")); // it knows nobody by name
             settings.putAll(more);
             settings.putAll(config.serverProperties());
             settings.putAll(config.perServerOverrideProperties().getOrDefault(id, Map.of()));
