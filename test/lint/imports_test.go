@@ -185,8 +185,8 @@ var mayImport = map[string]string{
 	"test/testenv/kafka": "test/testenv",
 	"test/testnode":      "auth auth/oidc auth/oidc/token config node protocol record transport/memnet table test/assertions",
 	"test/verdict":       "test/verdict/tally",
-	"tools/gen/protocol": "test/testenv",
-	"tools/gen/records":  "test/testenv",
+	"tools/gen/protocol": "test/testenv tools/gen/kafkaspec",
+	"tools/gen/records":  "test/testenv tools/gen/kafkaspec",
 	"tools/release":      "deploy/helm ottla",
 }
 

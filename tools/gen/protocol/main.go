@@ -9,23 +9,20 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"go/format"
-	"io"
 	"log"
-	"math"
 	"os"
 	"path"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/test/testenv"
+	"ottla/tools/gen/kafkaspec"
 )
 
 func main() {
@@ -110,16 +107,7 @@ func readMessages(jar string) ([]message, error) {
 }
 
 func readMessage(f *zip.File) (m message, err error) {
-	r, err := f.Open()
-	if err != nil {
-		return m, err
-	}
-	defer r.Close()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return m, err
-	}
-	if err := json.Unmarshal(withoutComments(b), &m); err != nil {
+	if err := kafkaspec.Decode(f, &m); err != nil {
 		return m, err
 	}
 	for i := range m.Fields {
@@ -127,32 +115,6 @@ func readMessage(f *zip.File) (m message, err error) {
 		m.Fields[i].resolve(m.CommonStructs)
 	}
 	return m, nil
-}
-
-// withoutComments replaces // comments by spaces, because JSON has none.
-func withoutComments(b []byte) []byte {
-	var out bytes.Buffer
-	inString := false
-	for i := 0; i < len(b); i++ {
-		switch c := b[i]; {
-		case inString && c == '\\':
-			out.Write(b[i : i+2])
-			i++
-			continue
-		case c == '"':
-			inString = !inString
-		case !inString && c == '/' && i+1 < len(b) && b[i+1] == '/':
-			if n := bytes.IndexByte(b[i:], '\n'); n >= 0 {
-				i += n
-			} else {
-				i = len(b)
-			}
-			out.WriteByte('\n')
-			continue
-		}
-		out.WriteByte(b[i])
-	}
-	return out.Bytes()
 }
 
 // legacyFields are the fields that Kafka 4 has removed with the versions that had them, by the type
@@ -214,34 +176,12 @@ func (f *field) kind(typ string) (string, int) {
 	return "structKind", 0
 }
 
-// versions is an inclusive range. It is empty if min > max.
-type versions struct{ min, max int }
-
-func parseVersions(s string) (versions, error) {
-	if s == "" || s == "none" {
-		return versions{0, -1}, nil
-	}
-	if low, open := strings.CutSuffix(s, "+"); open {
-		n, err := strconv.Atoi(low)
-		return versions{n, math.MaxInt16}, err
-	}
-	low, high, found := strings.Cut(s, "-")
-	if !found {
-		high = low
-	}
-	n, err := strconv.Atoi(low)
-	if err != nil {
-		return versions{}, err
-	}
-	m, err := strconv.Atoi(high)
-	return versions{n, m}, err
-}
-
-func (v versions) String() string {
-	if v.min > v.max {
+// literal returns a range as an expression of package protocol.
+func literal(v kafkaspec.Versions) string {
+	if v.Empty() {
 		return "none"
 	}
-	return fmt.Sprintf("versions{%d, %d}", v.min, v.max)
+	return fmt.Sprintf("versions{%d, %d}", v.Min, v.Max)
 }
 
 // writeSchemas writes the shapes of all requests.
@@ -257,11 +197,11 @@ func writeSchemas(messages []message, source string) error {
 		if m.Type != "request" {
 			continue
 		}
-		flexible, err := parseVersions(m.FlexibleVersions)
+		flexible, err := kafkaspec.ParseVersions(m.FlexibleVersions)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}
-		fmt.Fprintf(&w, "%d: {flexible: %s, fields: []field{ // %s\n", *m.APIKey, flexible, m.Name)
+		fmt.Fprintf(&w, "%d: {flexible: %s, fields: []field{ // %s\n", *m.APIKey, literal(flexible), m.Name)
 		t := reflect.TypeOf(kmsg.RequestForKey(*m.APIKey)).Elem()
 		if err := writeFields(&w, m.Fields, t); err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
@@ -289,8 +229,8 @@ func writeFields(w *bytes.Buffer, fields []field, t reflect.Type) error {
 // writeField writes one field. g is its type in kmsg, or nil if kmsg does not have the field and so
 // allocates nothing for it.
 func writeField(w *bytes.Buffer, f *field, g reflect.Type) error {
-	in, err1 := parseVersions(f.Versions)
-	nullable, err2 := parseVersions(f.NullableVersions)
+	in, err1 := kafkaspec.ParseVersions(f.Versions)
+	nullable, err2 := kafkaspec.ParseVersions(f.NullableVersions)
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
@@ -315,7 +255,7 @@ func writeField(w *bytes.Buffer, f *field, g reflect.Type) error {
 	if f.Tag != nil {
 		tag = *f.Tag
 	}
-	fmt.Fprintf(w, "in: %s, nullable: %s, tag: %d", in, nullable, tag)
+	fmt.Fprintf(w, "in: %s, nullable: %s, tag: %d", literal(in), literal(nullable), tag)
 	if len(f.Fields) > 0 {
 		w.WriteString(", fields: []field{\n")
 		if err := writeFields(w, f.Fields, g); err != nil {
@@ -404,11 +344,11 @@ func Gate(message any) {
 	switch m := message.(type) {
 `)
 	for _, m := range messages {
-		flexible, err := parseVersions(m.FlexibleVersions)
+		flexible, err := kafkaspec.ParseVersions(m.FlexibleVersions)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}
-		if flexible.min > flexible.max {
+		if flexible.Empty() {
 			continue
 		}
 		t := kmsgType(m)
@@ -434,12 +374,12 @@ func kmsgType(m message) reflect.Type {
 
 // gatesOf returns the statements that reset the tagged fields of expr, a struct of type t. It also
 // returns the version from which on nothing needs to be reset.
-func gatesOf(fields []field, t reflect.Type, flexible versions, expr string, depth int) (code string, last int, err error) {
+func gatesOf(fields []field, t reflect.Type, flexible kafkaspec.Versions, expr string, depth int) (code string, last int, err error) {
 	var b strings.Builder
 	for i := range fields {
 		f := &fields[i]
 		g, ok := goFieldNamed(t, f.Name)
-		tagged, err := parseVersions(f.TaggedVersions)
+		tagged, err := kafkaspec.ParseVersions(f.TaggedVersions)
 		if err != nil {
 			return "", 0, fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -447,9 +387,9 @@ func gatesOf(fields []field, t reflect.Type, flexible versions, expr string, dep
 			if !ok {
 				return "", 0, fmt.Errorf("%s: kmsg's %s has no field for it: name it in kmsgNames", f.Name, t.Name())
 			}
-			if tagged.min > flexible.min {
-				fmt.Fprintf(&b, "if m.Version < %d {\n%s.%s = kmsg.New%s().%s\n}\n", tagged.min, expr, g.Name, t.Name(), g.Name)
-				last = max(last, tagged.min)
+			if tagged.Min > flexible.Min {
+				fmt.Fprintf(&b, "if m.Version < %d {\n%s.%s = kmsg.New%s().%s\n}\n", tagged.Min, expr, g.Name, t.Name(), g.Name)
+				last = max(last, tagged.Min)
 			}
 			continue
 		}

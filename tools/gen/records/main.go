@@ -140,7 +140,7 @@ func writeLookup(w *bytes.Buffer, function, kind string, messages []*message) {
 func writeMessage(w *bytes.Buffer, m *message) {
 	s := m.root
 	plural := "s"
-	if m.valid.min == m.valid.max {
+	if m.valid.Min == m.valid.Max {
 		plural = ""
 	}
 	fmt.Fprintf(w, "// %s has version%s %s.\n", s.goName, plural, m.valid)
@@ -149,8 +149,8 @@ func writeMessage(w *bytes.Buffer, m *message) {
 	name := s.goName
 	fmt.Fprintf(w, "// APIKey implements [Message].\nfunc (*%s) APIKey() int16 { return %d }\n\n", name, m.APIKey)
 	fmt.Fprintf(w, "// Versions implements [Message].\nfunc (*%s) Versions() (lowest, highest int16) { return %d, %d }\n\n",
-		name, m.valid.min, m.valid.max)
-	fmt.Fprintf(w, "func (*%s) flexible(v int16) bool { return %s }\n\n", name, m.flexible.condition(m.valid))
+		name, m.valid.Min, m.valid.Max)
+	fmt.Fprintf(w, "func (*%s) flexible(v int16) bool { return %s }\n\n", name, versionCheck(m.flexible, m.valid))
 	writeCodec(w, s, m)
 	for _, nested := range m.nested {
 		fmt.Fprintf(w, "// %s is part of [%s].\n", nested.goName, name)
@@ -220,7 +220,7 @@ func writeCodec(w *bytes.Buffer, s *structure, m *message) {
 
 // writeGuarded writes a statement that runs only at the field's versions.
 func writeGuarded(w *bytes.Buffer, f *field, m *message, statement string) {
-	condition := f.versions.condition(m.valid)
+	condition := versionCheck(f.versions, m.valid)
 	if condition == "true" {
 		fmt.Fprintf(w, "%s\n", statement)
 		return
@@ -229,7 +229,7 @@ func writeGuarded(w *bytes.Buffer, f *field, m *message, statement string) {
 }
 
 func writeTags(w *bytes.Buffer, s *structure, m *message) {
-	if m.flexible.empty() {
+	if m.flexible.Empty() {
 		return
 	}
 	tagged := s.tagged()
@@ -240,8 +240,8 @@ func writeTags(w *bytes.Buffer, s *structure, m *message) {
 	w.WriteString("w.beginTags()\n")
 	for _, f := range tagged {
 		condition := f.notDefault("m." + f.goName())
-		if f.versions.min > m.flexible.min {
-			condition = f.versions.condition(m.valid) + " && " + condition
+		if f.versions.Min > m.flexible.Min {
+			condition = versionCheck(f.versions, m.valid) + " && " + condition
 		}
 		send := fmt.Sprintf("w.beginTag(%d)\n%s\nw.endTag()\n", f.Tag, f.encode())
 		if condition != "true" {
@@ -253,7 +253,7 @@ func writeTags(w *bytes.Buffer, s *structure, m *message) {
 }
 
 func readTags(w *bytes.Buffer, s *structure, m *message) {
-	if m.flexible.empty() {
+	if m.flexible.Empty() {
 		return
 	}
 	tagged := s.tagged()
@@ -264,7 +264,7 @@ func readTags(w *bytes.Buffer, s *structure, m *message) {
 	w.WriteString("r.tags(func(tag uint32) {\nswitch tag {\n")
 	for _, f := range tagged {
 		fmt.Fprintf(w, "case %d:\n", f.Tag)
-		if f.versions.min <= m.flexible.min {
+		if f.versions.Min <= m.flexible.Min {
 			fmt.Fprintf(w, "%s\n", f.decode())
 			continue
 		}

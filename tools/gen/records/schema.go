@@ -2,16 +2,15 @@ package main
 
 import (
 	"archive/zip"
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
-	"math"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/tools/gen/kafkaspec"
 )
 
 // A message is one of Kafka's JSON files.
@@ -24,7 +23,7 @@ type message struct {
 	Fields           []*field
 	CommonStructs    []*field
 
-	valid, flexible versions
+	valid, flexible kafkaspec.Versions
 	root            *structure
 	nested          []*structure // in the order in which fields refer to them
 }
@@ -41,7 +40,7 @@ type field struct {
 	Default          json.RawMessage
 	Fields           []*field
 
-	versions versions
+	versions kafkaspec.Versions
 	of       *structure // of a struct or an array of structs
 }
 
@@ -51,7 +50,7 @@ type structure struct {
 	goName   string
 	message  *message
 	fields   []*field
-	versions versions // that have it
+	versions kafkaspec.Versions // that have it
 }
 
 // readMessages returns the named messages in a folder of a jar, ordered by name. Without
@@ -82,17 +81,8 @@ func readMessages(jar, folder string, names []string) ([]*message, error) {
 }
 
 func readMessage(f *zip.File) (*message, error) {
-	r, err := f.Open()
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return nil, err
-	}
 	m := &message{APIKey: -1}
-	if err := json.Unmarshal(withoutComments(b), m); err != nil {
+	if err := kafkaspec.Decode(f, m); err != nil {
 		return nil, err
 	}
 	m.Fields = append(m.Fields, ownFields[m.Name]...)
@@ -113,24 +103,11 @@ var ownFields = map[string][]*field{
 	}}},
 }
 
-// withoutComments removes // comments, because JSON has none. Slashes inside a
-// string are no comment.
-func withoutComments(b []byte) []byte {
-	var out bytes.Buffer
-	for line := range bytes.Lines(b) {
-		if before, _, found := bytes.Cut(line, []byte("//")); found && bytes.Count(before, []byte(`"`))%2 == 0 {
-			line = append(before, '\n')
-		}
-		out.Write(line)
-	}
-	return out.Bytes()
-}
-
 func (m *message) resolve() (err error) {
-	if m.valid, err = parseVersions(m.ValidVersions); err != nil {
+	if m.valid, err = kafkaspec.ParseVersions(m.ValidVersions); err != nil {
 		return err
 	}
-	if m.flexible, err = parseVersions(m.FlexibleVersions); err != nil {
+	if m.flexible, err = kafkaspec.ParseVersions(m.FlexibleVersions); err != nil {
 		return err
 	}
 	m.root = &structure{name: m.Name, message: m, fields: m.Fields, versions: m.valid}
@@ -166,7 +143,7 @@ func (m *message) structure(f *field) (*structure, error) {
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("no struct %s", name)
 	}
-	s := &structure{name: name, message: m, fields: fields, versions: f.versions.within(m.valid)}
+	s := &structure{name: name, message: m, fields: fields, versions: f.versions.Within(m.valid)}
 	m.nested = append(m.nested, s)
 	return s, m.resolveFields(s)
 }
@@ -226,14 +203,14 @@ func (s *structure) tagged() []*field {
 // check parses a field's versions. It returns an error if the generated code could
 // not express the field.
 func (f *field) check() (err error) {
-	if f.versions, err = parseVersions(cmp.Or(f.Versions, f.TaggedVersions)); err != nil {
+	if f.versions, err = kafkaspec.ParseVersions(cmp.Or(f.Versions, f.TaggedVersions)); err != nil {
 		return err
 	}
 	for _, part := range []string{f.NullableVersions, f.TaggedVersions} {
 		if part == "" {
 			continue
 		}
-		if v, err := parseVersions(part); err != nil || v != f.versions {
+		if v, err := kafkaspec.ParseVersions(part); err != nil || v != f.versions {
 			return fmt.Errorf("null or tagged in versions %s, but there in %v: %w", part, f.versions, err)
 		}
 	}
@@ -299,14 +276,14 @@ func (f *field) goType() string {
 
 // notes returns a comment that says if the field may be nil, and which versions
 // have it if not all do.
-func (f *field) notes(of versions) string {
+func (f *field) notes(of kafkaspec.Versions) string {
 	var notes []string
 	switch {
-	case f.versions.condition(of) == "true":
-	case f.versions.max >= of.max:
-		notes = append(notes, fmt.Sprintf("since version %d", f.versions.min))
+	case versionCheck(f.versions, of) == "true":
+	case f.versions.Max >= of.Max:
+		notes = append(notes, fmt.Sprintf("since version %d", f.versions.Min))
 	default:
-		notes = append(notes, "in version "+f.versions.within(of).String()+" only")
+		notes = append(notes, "in version "+f.versions.Within(of).String()+" only")
 	}
 	if f.isNullable() {
 		notes = append(notes, "nil is null")
@@ -419,55 +396,20 @@ func (f *field) codec() string {
 	return "nullable" + strings.ToUpper(f.Type[:1]) + f.Type[1:]
 }
 
-// versions is an inclusive range. It is empty if min > max.
-type versions struct{ min, max int }
-
-func (v versions) empty() bool { return v.min > v.max }
-
-func (v versions) within(of versions) versions {
-	return versions{max(v.min, of.min), min(v.max, of.max)}
-}
-
-func (v versions) String() string {
-	if v.min == v.max {
-		return strconv.Itoa(v.min)
-	}
-	return fmt.Sprintf("%d–%d", v.min, v.max)
-}
-
-// condition returns a Go expression that is true if the version v is in the range. of is the range
-// of the message's versions.
-func (v versions) condition(of versions) string {
-	switch low, high := v.min > of.min, v.max < of.max; {
-	case v.empty():
+// versionCheck returns a Go expression that is true if the version v is in the range. of is the
+// range of the message's versions.
+func versionCheck(v, of kafkaspec.Versions) string {
+	switch low, high := v.Min > of.Min, v.Max < of.Max; {
+	case v.Empty():
 		return "false"
-	case low && high && v.min == v.max:
-		return fmt.Sprintf("v == %d", v.min)
+	case low && high && v.Min == v.Max:
+		return fmt.Sprintf("v == %d", v.Min)
 	case low && high:
-		return fmt.Sprintf("v >= %d && v <= %d", v.min, v.max)
+		return fmt.Sprintf("v >= %d && v <= %d", v.Min, v.Max)
 	case low:
-		return fmt.Sprintf("v >= %d", v.min)
+		return fmt.Sprintf("v >= %d", v.Min)
 	case high:
-		return fmt.Sprintf("v <= %d", v.max)
+		return fmt.Sprintf("v <= %d", v.Max)
 	}
 	return "true"
-}
-
-func parseVersions(s string) (versions, error) {
-	if s == "none" {
-		return versions{0, -1}, nil
-	}
-	low, high, found := strings.Cut(s, "-")
-	if fromLow, open := strings.CutSuffix(s, "+"); open {
-		low, high, found = fromLow, strconv.Itoa(math.MaxInt16), true
-	}
-	if !found {
-		high = low
-	}
-	n, err := strconv.Atoi(low)
-	if err != nil {
-		return versions{}, err
-	}
-	m, err := strconv.Atoi(high)
-	return versions{n, m}, err
 }
