@@ -102,7 +102,7 @@ func (s *sourceSnapshot) dropInheritedLevels(ctx context.Context, from *Registry
 	subjects := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Configs)), func(scope string) bool {
 		return scope == contextScope(scope) || s.Configs[scope].Level != none
 	})
-	inForce, err := inParallel(ctx, subjects, from.configInForce)
+	inForce, err := RequestEach(ctx, parallelRequests, subjects, from.configInForce)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // A registry can truncate a list without saying so: Apicurio lists 1,000 subjects, and before 3.2
@@ -99,7 +97,7 @@ func (r *Registry) probeAround(ctx context.Context, listed []Version, n *notes) 
 	var found []probe
 	var refusal error
 	for len(next) > 0 {
-		probes, err := inParallel(ctx, next, r.probe)
+		probes, err := RequestEach(ctx, parallelRequests, next, r.probe)
 		if err != nil {
 			return nil, err
 		}
@@ -159,18 +157,4 @@ func byID(versions []Version) map[idKey]Version {
 		index[v.idKey()] = v
 	}
 	return index
-}
-
-// inParallel returns the result of f for each item, or the first error.
-func inParallel[T, R any](ctx context.Context, items []T, f func(context.Context, T) (R, error)) ([]R, error) {
-	results := make([]R, len(items))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelRequests)
-	for i, item := range items {
-		group.Go(func() (err error) {
-			results[i], err = f(ctx, item)
-			return err
-		})
-	}
-	return results, group.Wait()
 }

@@ -107,7 +107,7 @@ func (p *Pages) listVersions(ctx context.Context, facts subjectFacts, page *Subj
 	at, _ := slices.BinarySearch(facts.all, page.Shown.Number)
 	end := len(facts.all) - (len(facts.all)-1-at)/versionsPerPage*versionsPerPage
 	start := max(end-versionsPerPage, 0)
-	versions, err := requestEach(ctx, facts.all[start:end], func(ctx context.Context, number int32) (schemas.Version, error) {
+	versions, err := schemas.RequestEach(ctx, registryRequests, facts.all[start:end], func(ctx context.Context, number int32) (schemas.Version, error) {
 		return p.version(ctx, facts, number)
 	})
 	for i, v := range slices.Backward(versions) {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-
 	"ottla/internal/admin/schemas"
 	"ottla/internal/auth"
 	"ottla/internal/base/humanize"
@@ -57,7 +55,7 @@ func (p *Pages) Subjects(ctx context.Context, filter string, offset int) (Subjec
 		offset = max(len(names)-1, 0) / subjectsPerPage * subjectsPerPage
 	}
 	page.Matches, page.Offset = len(names), offset
-	rows, err := requestEach(ctx, names[offset:min(offset+subjectsPerPage, len(names))], p.subjectRow)
+	rows, err := schemas.RequestEach(ctx, registryRequests, names[offset:min(offset+subjectsPerPage, len(names))], p.subjectRow)
 	page.Subjects = p.visibleRows(ctx, rows)
 	return page, err
 }
@@ -81,7 +79,7 @@ func (p *Pages) TopicSubjects(ctx context.Context, topic string) ([]Subject, err
 		return nil, err
 	}
 	rows, err := remember(ctx, &p.memory, "subjects of "+topic, func(ctx context.Context) ([]Subject, error) {
-		rows, err := requestEach(ctx, []string{topic + "-key", topic + "-value"}, p.subjectRow)
+		rows, err := schemas.RequestEach(ctx, registryRequests, []string{topic + "-key", topic + "-value"}, p.subjectRow)
 		if errors.Is(err, schemas.ErrOff) {
 			return nil, nil
 		}
@@ -111,21 +109,4 @@ func (p *Pages) visibleRows(ctx context.Context, rows []Subject) []Subject {
 	rows = only(rows, func(row Subject) bool { return row.Name != "" && p.seesSubject(ctx, row.Name) })
 	slices.SortFunc(rows, func(a, b Subject) int { return strings.Compare(a.Name, b.Name) })
 	return slices.CompactFunc(rows, func(a, b Subject) bool { return a.Name == b.Name })
-}
-
-// requestEach returns the results of request for all keys, in their order, or the first error.
-func requestEach[K, T any](ctx context.Context, keys []K, request func(context.Context, K) (T, error)) ([]T, error) {
-	results := make([]T, len(keys))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(registryRequests)
-	for i, key := range keys {
-		group.Go(func() (err error) {
-			results[i], err = request(ctx, key)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	return results, nil
 }
