@@ -6,7 +6,6 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -22,20 +21,12 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/transport"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
 
 // A nodeLog has the lines that a node has logged.
-type nodeLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *nodeLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
+type nodeLog struct{ testenv.Log }
 
 // has reports whether a notice was logged with the client and a remedy.
 func (l *nodeLog) has(n transport.Notice) bool {
@@ -43,9 +34,7 @@ func (l *nodeLog) has(n transport.Notice) bool {
 }
 
 func (l *nodeLog) matches(pattern string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return regexp.MustCompile(pattern).MatchString(l.text.String())
+	return regexp.MustCompile(pattern).MatchString(l.String())
 }
 
 // startLogged is testnode.StartInBubble for a node whose log is kept.

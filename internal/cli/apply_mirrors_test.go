@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -69,19 +68,10 @@ func (s mirrorSite) run(stdin, line string) (code int, output string) {
 	return code, output
 }
 
-// expect checks the exit code of a command line, and that its output matches all patterns but
-// those that begin with !.
 func (s mirrorSite) expect(stdin, line string, wantCode int, patterns ...string) string {
 	s.t.Helper()
 	code, output := s.run(stdin, line)
-	if code != wantCode {
-		s.t.Fatalf("ottla %s: exit code %d, want %d\n%s", line, code, wantCode, output)
-	}
-	for _, p := range patterns {
-		if pattern, absent := strings.CutPrefix(p, "!"); regexp.MustCompile("(?m)"+pattern).MatchString(output) == absent {
-			s.t.Errorf("ottla %s does not match %q:\n%s", line, p, output)
-		}
-	}
+	checkCommand(s.t, line, code, output, wantCode, patterns)
 	return output
 }
 

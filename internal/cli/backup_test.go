@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -58,18 +57,10 @@ func (n securedNode) run(stdin, line string) (code int, output string) {
 	return code, stdout + stderr
 }
 
-// expect checks the exit code of a command line, and that its output matches all patterns.
 func (n securedNode) expect(stdin, line string, wantCode int, patterns ...string) string {
 	n.t.Helper()
 	code, output := n.run(stdin, line)
-	if code != wantCode {
-		n.t.Fatalf("ottla %s: exit code %d, want %d\n%s", line, code, wantCode, output)
-	}
-	for _, p := range patterns {
-		if !regexp.MustCompile("(?m)" + p).MatchString(output) {
-			n.t.Errorf("ottla %s does not match %q:\n%s", line, p, output)
-		}
-	}
+	checkCommand(n.t, line, code, output, wantCode, patterns)
 	return output
 }
 

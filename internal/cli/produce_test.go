@@ -167,6 +167,20 @@ func tryCommand(t *testing.T, stdin string, args ...string) (code int, stdout, s
 	return code, out.String(), err.String()
 }
 
+// checkCommand checks the exit code of a command line, and that its output matches all patterns but
+// those that begin with !.
+func checkCommand(t *testing.T, line string, code int, output string, wantCode int, patterns []string) {
+	t.Helper()
+	if code != wantCode {
+		t.Fatalf("ottla %s: exit code %d, want %d\n%s", line, code, wantCode, output)
+	}
+	for _, p := range patterns {
+		if pattern, absent := strings.CutPrefix(p, "!"); regexp.MustCompile("(?m)"+pattern).MatchString(output) == absent {
+			t.Errorf("ottla %s does not match %q:\n%s", line, p, output)
+		}
+	}
+}
+
 // TestBrokerDies while somebody produces: that ends within --timeout, and names the cause.
 func TestBrokerDies(t *testing.T) {
 	testenv.Slow(t)

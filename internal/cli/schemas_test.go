@@ -55,14 +55,7 @@ func startRegistry(t *testing.T) registryNode {
 func (n registryNode) expect(stdin, line string, wantCode int, patterns ...string) string {
 	n.t.Helper()
 	code, stdout, stderr := tryCommand(n.t, stdin, append(strings.Fields(line), "-b", n.broker.Addr(), "--timeout", "1m")...)
-	if code != wantCode {
-		n.t.Errorf("ottla %s: exit code %d, want %d\n%s%s", line, code, wantCode, stdout, stderr)
-	}
-	for _, p := range patterns {
-		if !regexp.MustCompile("(?m)" + p).MatchString(stdout + stderr) {
-			n.t.Errorf("ottla %s does not match %q:\n%s%s", line, p, stdout, stderr)
-		}
-	}
+	checkCommand(n.t, line, code, stdout+stderr, wantCode, patterns)
 	return stdout
 }
 

@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,14 +92,7 @@ func (c *tieredCluster) expect(line string, wantCode int, patterns ...string) st
 	c.t.Helper()
 	code, output := c.run(line)
 	c.t.Logf("$ ottla %s\n%s", line, output)
-	if code != wantCode {
-		c.t.Fatalf("exit code %d, want %d", code, wantCode)
-	}
-	for _, p := range patterns {
-		if !regexp.MustCompile("(?m)" + p).MatchString(output) {
-			c.t.Errorf("the output does not match %q", p)
-		}
-	}
+	checkCommand(c.t, line, code, output, wantCode, patterns)
 	return output
 }
 

@@ -4,12 +4,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"testing"
 
 	"ottla/internal/base/uuid"
 	"ottla/internal/protocol/records"
+	"ottla/test/testenv"
 )
 
 const alice = "User:alice"
@@ -94,16 +94,9 @@ func TestOwnerOfNothingIsDropped(t *testing.T) {
 }
 
 func TestEstimatesMatchHeap(t *testing.T) {
-	liveHeap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.GC() // the first leaves what pools hold
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
 	const objects = 2000
 	for kind, sample := range samples {
-		before, loader := liveHeap(), NewLoader(Empty)
+		before, loader := testenv.LiveHeap(), NewLoader(Empty)
 		for i := range int64(objects) {
 			create, _ := sample(fmt.Sprint("team.application-", i))
 			batch := Batch{BaseOffset: i, LastOffset: i}
@@ -114,7 +107,7 @@ func TestEstimatesMatchHeap(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		heap, estimate := liveHeap()-before, int64(0)
+		heap, estimate := testenv.LiveHeap()-before, int64(0)
 		for _, p := range SharedPools() {
 			estimate += loader.Image().Used(p)
 		}

@@ -1,46 +1,25 @@
 package node_test
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/node"
 	"ottla/internal/protocol"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
-
-// A logText is a log that can be read while it is written.
-type logText struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-// take returns the messages written since the last call.
-func (l *logText) take() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	defer l.b.Reset()
-	return l.b.String()
-}
 
 // TestBrokerLoggers alters and describes log levels. The answers are those of Apache Kafka 4.4 to
 // the same requests, but with ottla's loggers. The controller listener has the same APIs (KIP-919).
 func TestBrokerLoggers(t *testing.T) {
-	var text logText
+	var text testenv.Log
 	o := testnode.Options(t, testnode.NewDisk(t), nil)
 	o.Logger = slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	b, err := node.Start(t.Context(), o)
@@ -204,9 +183,9 @@ func TestBrokerLoggers(t *testing.T) {
 		t.Errorf("AlterConfigs: %s", answer(r.ErrorCode, r.ErrorMessage))
 	}
 
-	text.take()
+	earlier := len(text.String())
 	alter(c, false, resource("1", change{set, "broker", "INFO"}))
-	if got := text.take(); !strings.Contains(got, `level=INFO msg="log level" logger=broker name=broker level=INFO`) {
+	if got := text.String()[earlier:]; !strings.Contains(got, `level=INFO msg="log level" logger=broker name=broker level=INFO`) {
 		t.Errorf("logged: %s", got)
 	}
 }

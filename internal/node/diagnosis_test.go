@@ -15,6 +15,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/observe/health"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
 	"ottla/test/testnode"
 )
 
@@ -53,7 +54,7 @@ func TestHealthNamesTopicsThatAreNotCreated(t *testing.T) {
 		o := testnode.Options(t, testnode.NewDisk(t), map[string]string{
 			"listeners": "PLAINTEXT://node:9092,CONTROLLER://node:9093", "offsets.topic.replication.factor": "3", "default.replication.factor": "2",
 		})
-		var log logText
+		var log testenv.Log
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		b, connect, err := testnode.StartIn(t, memnet.New(), o)
 		if err != nil {
@@ -82,7 +83,7 @@ func TestHealthNamesTopicsThatAreNotCreated(t *testing.T) {
 		}
 		expect(health.Critical)
 		synctest.Wait()
-		logged := log.take()
+		logged := log.String()
 		for _, want := range []string{"key=default.replication.factor", "key=offsets.topic.replication.factor", "topic=mail", "topic=__consumer_offsets"} {
 			if n := strings.Count(logged, want); n != 1 {
 				t.Errorf("the log has %s %d times:\n%s", want, n, logged)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ottla/test/testenv"
 )
 
 // cutTowards cuts or heals the connections that some nodes open to n. Those that n opens still
@@ -44,7 +46,7 @@ func (n *node) wantPending(text string) {
 // is not ready meanwhile, does not skip its roll call, and does not take the quorum for lost.
 func TestRestartWithNewAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, log := newCluster(t, 3, 1), new(logLines)
+		c, log := newCluster(t, 3, 1), new(testenv.Log)
 		c.logger = slog.New(slog.NewTextHandler(log, nil))
 		c.startAll()
 		defer c.stopAll()

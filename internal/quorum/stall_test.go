@@ -3,31 +3,13 @@ package quorum
 import (
 	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"ottla/internal/base/vfs"
+	"ottla/test/testenv"
 )
-
-// logLines is what all voters of a test have logged.
-type logLines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logLines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logLines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
 
 // TestStallIsLogged: when nothing commits, a log line says why.
 func TestStallIsLogged(t *testing.T) {
@@ -50,7 +32,7 @@ func TestStallIsLogged(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, log := newCluster(t, 3, 1), new(logLines)
+				c, log := newCluster(t, 3, 1), new(testenv.Log)
 				c.logger = slog.New(slog.NewTextHandler(log, nil))
 				c.startAll()
 				defer c.stopAll()

@@ -192,7 +192,7 @@ func TestLogin(t *testing.T) {
 	in("what a stranger says does not fill the log", 0, func(t *testing.T, f *fixture, c net.Conn, _ <-chan auth.Principal) {
 		ask(t, c, handshake(1, strings.Repeat("x", 900)))
 		wantEnd(t, f, c, "login_failed")
-		if n := f.log.Len(); n > 800 {
+		if n := len(f.log.String()); n > 800 {
 			t.Errorf("it takes %d bytes", n)
 		}
 	})

@@ -10,7 +10,6 @@ import (
 	"net"
 	"reflect"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"ottla/internal/auth"
 	"ottla/internal/protocol"
 	"ottla/internal/transport/memnet"
+	"ottla/test/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -42,16 +42,16 @@ type fixture struct {
 	*Server
 	t        *testing.T
 	net      *memnet.Network
-	log      *bytes.Buffer
+	log      *testenv.Log
 	registry *prometheus.Registry
 }
 
 func start(t *testing.T, h handlerFunc, change func(*Options)) *fixture {
 	t.Helper()
-	f := &fixture{t: t, net: memnet.New(), log: &bytes.Buffer{}, registry: prometheus.NewPedanticRegistry()}
+	f := &fixture{t: t, net: memnet.New(), log: new(testenv.Log), registry: prometheus.NewPedanticRegistry()}
 	o := Options{
 		Handler: h, Budget: NewBudget(16 << 20), Registerer: f.registry,
-		Logger: slog.New(slog.NewTextHandler(&lockedWriter{w: f.log}, nil)),
+		Logger: slog.New(slog.NewTextHandler(f.log, nil)),
 	}
 	if change != nil {
 		change(&o)
@@ -60,17 +60,6 @@ func start(t *testing.T, h handlerFunc, change func(*Options)) *fixture {
 	f.listen("b:9092", Listener{Name: "PLAINTEXT", Kind: protocol.OnBroker})
 	t.Cleanup(func() { f.Close() })
 	return f
-}
-
-type lockedWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (l *lockedWriter) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(p)
 }
 
 func (f *fixture) listen(address string, as Listener) {

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -203,7 +202,7 @@ func TestStrangersAtTLS(t *testing.T) {
 				t.Errorf("%s: the connection ends after %v", c.name, took)
 			}
 			synctest.Wait()
-			if f.metric("ottla_connections_closed_total", "SSL", c.reason) == 0 || !bytes.Contains(f.log.Bytes(), []byte(c.says)) {
+			if f.metric("ottla_connections_closed_total", "SSL", c.reason) == 0 || !strings.Contains(f.log.String(), c.says) {
 				t.Errorf("%s: the reason is not %s, or the log does not say %s:\n%s", c.name, c.reason, c.says, f.log)
 			}
 		}

@@ -80,7 +80,7 @@ func startCluster(t *testing.T, binary string) *cluster {
 	c.options = []kgo.Opt{
 		kgo.SeedBrokers(c.Brokers...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
 		kgo.SASL(plain.Auth{User: "admin", Pass: admin}.AsMechanism()),
-		kgo.MetadataMinAge(pollInterval / 2), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(testenv.PollInterval / 2), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}
 	c.client, err = kgo.NewClient(c.options...)
 	must(t, err)
@@ -96,7 +96,7 @@ func (c *cluster) Bootstrap() string { return strings.Join(c.Brokers, ",") }
 // awaitReplicas waits until there are three brokers, and all replicas are in sync.
 func (c *cluster) awaitReplicas(t *testing.T) {
 	t.Helper()
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		metadata, err := c.admin.Metadata(t.Context())
 		if err != nil {
 			return err
@@ -160,7 +160,7 @@ func (c *cluster) allow(t *testing.T, name string, acls ...string) login {
 // topic waits until a topic exists, and describes it.
 func (c *cluster) topic(t *testing.T, name string) (topic kadm.TopicDetail) {
 	t.Helper()
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		topics, err := c.admin.ListTopics(t.Context(), name)
 		if err != nil {
 			return err

@@ -45,7 +45,7 @@ func testOpenTofu(t *testing.T, c *cluster) {
 	}
 	awaitResources := func(want ...string) {
 		t.Helper()
-		eventually(t, func() error {
+		testenv.Eventually(t, timeout, func() error {
 			got, err := c.tofuResources(t)
 			return errors.Join(err, equal("resources", got, want))
 		})

@@ -24,8 +24,6 @@ import (
 // waits end early.
 const timeout = 3 * time.Minute
 
-const pollInterval = 500 * time.Millisecond
-
 // A process is a program that runs in the background.
 type process struct {
 	cmd    *exec.Cmd
@@ -64,10 +62,10 @@ func (p *process) signal(t *testing.T, signal syscall.Signal) {
 	}
 }
 
-// await is [eventually], but it fails at once if the process exits.
+// await is [testenv.Eventually], but it fails at once if the process exits.
 func (p *process) await(t *testing.T, try func() error) {
 	t.Helper()
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		select {
 		case <-p.exited:
 			t.Fatalf("%s has ended: %v", p.cmd.Path, p.cmd.ProcessState)
@@ -89,18 +87,6 @@ func run(cmd *exec.Cmd) (string, error) {
 		return out.String(), fmt.Errorf("%s: %w\n%s%s", cmd, err, tail(out.String()), tail(errs.String()))
 	}
 	return out.String(), nil
-}
-
-// eventually polls until try succeeds.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(timeout)
-	for tick := time.Tick(pollInterval); ; <-tick {
-		if err := try(); err == nil || time.Now().After(deadline) {
-			must(t, err)
-			return
-		}
-	}
 }
 
 // render fills in the template of that name in testdata, and returns the path of the result in dir.

@@ -138,7 +138,7 @@ func testQuarkus(t *testing.T, c *cluster) {
 	must(t, member.CommitRecords(ctx, member.PollRecords(ctx, 1).Records()...))
 
 	must(t, ui.call("createMessage", `{"topicName": "ui", "partition": 1, "key": "k", "value": "record 9", "headers": {"from": "ui"}}`, nil))
-	eventually(t, c.holds(t, "ui", values))
+	testenv.Eventually(t, timeout, c.holds(t, "ui", values))
 	var page struct{ Messages []struct{ Value string } }
 	must(t, ui.call("topicMessages", `{"topicName": "ui"}`, &page))
 	var shown []string
@@ -163,7 +163,7 @@ func testQuarkus(t *testing.T, c *cluster) {
 
 	member.Close()
 	ui.change(t, "deleteTopic", `{"topicName": "ui"}`)
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		topics, err := c.admin.ListTopics(t.Context())
 		return errors.Join(err, equal("the topic exists", topics.Has("ui"), false))
 	})

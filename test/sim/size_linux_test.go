@@ -51,12 +51,12 @@ const sizeMemoryLimit = 7 << 30
 // runOperations returns the cost of each operation, on a new cluster.
 func runOperations(t *testing.T, of contents) (costs []cost) {
 	synctest.Test(t, func(t *testing.T) {
-		before := liveHeap()
+		before := testenv.LiveHeap()
 		c := startSized(t, of)
 		for _, op := range sizeOperations {
 			cost := c.measure(op)
 			if op.weighs {
-				cost.values[liveMB] = liveHeap() - before - c.diskMB()
+				cost.values[liveMB] = float64(testenv.LiveHeap()-before)/1e6 - c.diskMB()
 			}
 			costs = append(costs, cost)
 		}
@@ -128,16 +128,6 @@ func (c *sizedCluster) totals() (v [quantityCount]float64) {
 	v[allocatedMB] = float64(memory.TotalAlloc) / 1e6
 	v[requestCount], v[receivedKB] = float64(c.traffic.writes.Load()), float64(c.traffic.received.Load())/1e3
 	return v
-}
-
-// liveHeap returns the reachable heap in MB.
-func liveHeap() float64 {
-	for range 2 { // a sync.Pool takes two collections to empty
-		runtime.GC()
-	}
-	var memory runtime.MemStats
-	runtime.ReadMemStats(&memory)
-	return float64(memory.HeapAlloc) / 1e6
 }
 
 // compareCosts prints the costs at two sizes, and fails for those that have grown too much.

@@ -45,6 +45,7 @@ import (
 	"ottla/internal/transport"
 	"ottla/internal/transport/memnet"
 	_ "ottla/test/assertions"
+	"ottla/test/testenv"
 )
 
 var (
@@ -91,26 +92,8 @@ type world struct {
 	clusterID   string         // ottla.cluster.id; empty: the controllers agree on one
 	factorUnset bool           // nodes do not set default.replication.factor=1
 	made        []string       // topics whose creation was acknowledged
-	log         lines          // warnings of all nodes
+	log         testenv.Log    // warnings of all nodes
 	remains     sync.WaitGroup // of processes that were killed
-}
-
-// lines collects what nodes log.
-type lines struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
 }
 
 // A node is a machine. It has a disk, an address in the network, and a process while it is up.

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/objstore"
 	"ottla/internal/objstore/transfer"
+	"ottla/test/testenv"
 )
 
 // brokerSettings make the broker copy and delete segments without delay.
@@ -42,7 +43,7 @@ func testBroker(t *testing.T, ottla, url string, store objstore.Store) {
 	for _, topic := range []string{"expired", "deleted"} {
 		command("", fmt.Sprintf("topic create %s -c remote.storage.enable=true -c local.retention.ms=1 -c compression.type=uncompressed -c segment.bytes=%d", topic, segmentBytes))
 		command(records.String(), "produce "+topic)
-		eventually(t, func() error {
+		testenv.Eventually(t, timeout, func() error {
 			local, err := os.ReadDir(filepath.Join(logDir, topic+"-0"))
 			if slices.ContainsFunc(local, func(e os.DirEntry) bool { return e.Name() == "00000000000000000000.log" }) {
 				return fmt.Errorf("the first segment of %s is still on the disk", topic)
@@ -61,7 +62,7 @@ func testBroker(t *testing.T, ottla, url string, store objstore.Store) {
 	}
 	command("", "config set topic expired retention.ms=1 --yes")
 	command("", "topic delete deleted --yes")
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		if left := append(segmentObjects(t, store, "expired"), List(t, store, "deleted")...); len(left) > 0 {
 			return fmt.Errorf("the store still has %v", left)
 		}

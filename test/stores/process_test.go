@@ -47,18 +47,6 @@ func run(t *testing.T, stdin, program string, args ...string) (stdout, stderr st
 	return out.String(), errs.String(), err
 }
 
-// eventually polls until try succeeds.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(timeout)
-	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
-		if err := try(); err == nil || time.Now().After(deadline) {
-			must(t, err)
-			return
-		}
-	}
-}
-
 func freePorts(t *testing.T, n int) (ports []string) {
 	numbers, err := testenv.FreePorts(n)
 	must(t, err)

@@ -76,7 +76,7 @@ func startRclone(t *testing.T) server {
 func createBucket(t *testing.T, address, region string) server {
 	client, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, MaxRetries: 1})
 	must(t, err)
-	eventually(t, func() error { return client.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}) })
+	testenv.Eventually(t, timeout, func() error { return client.MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}) })
 	return server{
 		url:              "s3://" + bucket + "/some/prefix?endpoint=http://" + address,
 		enableVersioning: func() error { return client.EnableVersioning(t.Context(), bucket) },
@@ -123,7 +123,7 @@ func startAzurite(t *testing.T) server {
 }
 
 func awaitPort(t *testing.T, port string) {
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
 		if err != nil {
 			return err

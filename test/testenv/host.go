@@ -2,7 +2,6 @@ package testenv
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"embed"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"net"
 	"os/exec"
 	"strings"
-	"sync"
 )
 
 //go:embed java/*.java
@@ -25,26 +23,6 @@ func HostSource() fs.FS {
 		panic(err) // the path is a constant
 	}
 	return dir
-}
-
-// A Log is what a process prints. It may be read while it is written.
-type Log struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-// Write never fails.
-func (l *Log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-// String returns all that was written.
-func (l *Log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.String()
 }
 
 // A Host is one JVM for many programs, as each JVM takes seconds of processor time to start.

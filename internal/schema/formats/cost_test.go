@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ottla/internal/schema"
+	"ottla/test/testenv"
 )
 
 // numbered repeats an item, with a rising number in place of #.
@@ -16,14 +17,6 @@ func numbered(item string) string {
 		b.WriteString(strings.ReplaceAll(item, "#", strconv.Itoa(i+1)))
 	}
 	return b.String()
-}
-
-func liveHeap() int64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.GC() // which empties the pools
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
 }
 
 // The estimates follow the parsers, also for dense schemas. The peak depends on when the collector
@@ -51,13 +44,13 @@ func TestCost(t *testing.T) {
 		},
 	} {
 		for _, text := range texts {
-			source, before := schema.Source{Type: format, Text: text}, liveHeap()
+			source, before := schema.Source{Type: format, Text: text}, testenv.LiveHeap()
 			parsed, err := Parse(source)
 			if err != nil {
 				t.Fatal(err)
 			}
 			_ = parsed.Validate([]byte{0}) // it builds tables
-			if kept, estimate := liveHeap()-before, Footprint(source); kept > estimate*3/2 || kept < estimate/5 {
+			if kept, estimate := testenv.LiveHeap()-before, Footprint(source); kept > estimate*3/2 || kept < estimate/5 {
 				t.Errorf("%.60s retains %d bytes, and the estimate is %d", text, kept, estimate)
 			}
 			runtime.KeepAlive(parsed)

@@ -10,7 +10,6 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"ottla/internal/base/vfs"
 	"ottla/internal/objstore"
 	"ottla/internal/schema/typed"
+	"ottla/test/testenv"
 )
 
 func check(t *testing.T, err error) {
@@ -369,14 +369,6 @@ type discardStore struct{ objstore.Store }
 
 func (discardStore) Put(context.Context, string, io.ReaderAt, int64) error { return nil }
 
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC() // The second empties the pools.
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
-
 func TestWriterMemory(t *testing.T) {
 	const limit = 16 << 20
 	for _, c := range []struct{ columns, valueBytes, days, rows int }{
@@ -387,7 +379,7 @@ func TestWriterMemory(t *testing.T) {
 			schema.Fields = append(schema.Fields, field(i+1, typed.String))
 			row.Items = append(row.Items, typed.BytesValue(make([]byte, c.valueBytes)))
 		}
-		random, before, peak := rand.NewChaCha8([32]byte{}), liveHeap(), int64(0)
+		random, before, peak := rand.NewChaCha8([32]byte{}), testenv.LiveHeap(), int64(0)
 		w := NewWriter(Dir{Location: "s3://b", Store: discardStore{}}, schema, Options{MemoryBytes: limit})
 		unwritten := map[Day]int64{}
 		for i := range c.rows {
@@ -398,7 +390,7 @@ func TestWriterMemory(t *testing.T) {
 			unwritten[day]++
 			check(t, w.Write(t.Context(), day, row))
 			if i%(c.rows/20) == 0 {
-				peak = max(peak, liveHeap()-before)
+				peak = max(peak, testenv.LiveHeap()-before)
 			}
 		}
 		files, err := w.Close(t.Context())

@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/schema/typed"
 	"ottla/internal/table/datafile"
+	"ottla/test/testenv"
 )
 
 // A table is a list of files, and a store that calls a hook before each read and write.
@@ -291,33 +291,25 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-func liveHeap() int64 {
-	runtime.GC()
-	runtime.GC() // The second empties the pools.
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
-
 // rewriteHeap returns the memory that it takes to rewrite every file of a table.
 func rewriteHeap(t *testing.T, files, rowsPerFile int) (peak int64) {
 	tb := newTable(t, []int{1}, typed.Long, typed.Long)
 	tb.Store = objstore.NewDirectory(vfs.OS, t.TempDir())
 	updates := tb.newSet()
 	for f := range files {
-		before, set := liveHeap(), tb.newSet()
+		before, set := testenv.LiveHeap(), tb.newSet()
 		for i := range rowsPerFile {
 			set.Upsert(numbers(f*rowsPerFile+i, i*i), nil)
 		}
-		if used := liveHeap() - before; used > set.Bytes() {
+		if used := testenv.LiveHeap() - before; used > set.Bytes() {
 			t.Errorf("the set takes %d bytes, and reports %d", used, set.Bytes())
 		}
 		tb.commit(tb.apply(set))
 		updates.Delete(numbers(f * rowsPerFile))
 	}
-	before := liveHeap()
+	before := testenv.LiveHeap()
 	tb.hook = func(_, _ string) error {
-		peak = max(peak, liveHeap()-before)
+		peak = max(peak, testenv.LiveHeap()-before)
 		return nil
 	}
 	if r := tb.commit(tb.apply(updates)); len(r.Removed) != files {

@@ -88,7 +88,7 @@ func startOttla(k *kdc, roles ...string) *cluster {
 }
 
 func (c *cluster) createTopic() {
-	eventually(c.t, func() error {
+	testenv.Eventually(c.t, timeout, func() error {
 		_, err := run(c.as(alice, "topic", "create", "t", "--if-not-exists", "--partitions", "3", "--replication-factor", fmt.Sprint(len(c.brokers))))
 		return err
 	})
@@ -134,7 +134,7 @@ func (c *cluster) kcat(cache string, args ...string) *exec.Cmd {
 func (c *cluster) awaitInSync() {
 	c.t.Helper()
 	cache := c.kinit(alice)
-	eventually(c.t, func() error {
+	testenv.Eventually(c.t, timeout, func() error {
 		out, err := run(c.kcat(cache, "-L", "-t", "t"))
 		full := 0
 		for line := range strings.Lines(out) {

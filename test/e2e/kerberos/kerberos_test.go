@@ -76,7 +76,7 @@ func TestUsers(t *testing.T) {
 	const rules = "sasl.kerberos.principal.to.local.rules="
 	fail(t, c.as(alice, "config", "set", "broker", "1", rules+"RULE:[1:$2]"), "$2 is neither")
 	succeed(t, c.as(alice, "config", "set", "broker", "1", rules+"DEFAULT"))
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		out, _ := run(c.as(carol, "topic", "list"))
 		return contains(out, "no rule of sasl.kerberos.principal.to.local.rules applies to "+carol)
 	})
@@ -115,7 +115,7 @@ func TestRenewal(t *testing.T) {
 		succeed(t, reading("the others fetch this\n", c.as(alice, "produce", topic)))
 	}
 	cache := c.kinit(alice, "-l", "8s")
-	eventually(t, func() error { // by then the nodes' tickets have expired too
+	testenv.Eventually(t, timeout, func() error { // by then the nodes' tickets have expired too
 		out, _ := run(with(c.ottla("topic", "list", "-X", "security.protocol=SASL_PLAINTEXT", "--timeout", "2s"), cache))
 		return contains(out, "the ticket cache has no valid ticket; run kinit")
 	})
@@ -146,7 +146,7 @@ func TestMirror(t *testing.T) {
 	succeed(t, with(exec.Command(ottla, "mirror", "create", "m", "-b", address, "--topics", "t", "--source", source.address(),
 		"--source-config", source.properties(alice)), "KRB5_CONFIG="+source.conf))
 	must(t, os.Remove(source.keytab(alice)))
-	eventually(t, func() error {
+	testenv.Eventually(t, timeout, func() error {
 		out, _ := run(exec.Command(ottla, "consume", "t", "-e", "-b", address))
 		return contains(out, "mirrored")
 	})

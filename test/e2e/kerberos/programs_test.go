@@ -96,7 +96,7 @@ func (p *process) stop(signal syscall.Signal) {
 // awaitLog waits until the process has printed a text.
 func (p *process) awaitLog(text string) {
 	p.t.Helper()
-	eventually(p.t, func() error {
+	testenv.Eventually(p.t, timeout, func() error {
 		select {
 		case <-p.exited:
 			p.t.Fatalf("%s has ended: %v", p.cmd.Path, p.cmd.ProcessState)
@@ -146,17 +146,6 @@ func with(cmd *exec.Cmd, env ...string) *exec.Cmd {
 func reading(input string, cmd *exec.Cmd) *exec.Cmd {
 	cmd.Stdin = strings.NewReader(input)
 	return cmd
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(timeout)
-	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
-		if err := try(); err == nil || time.Now().After(deadline) {
-			must(t, err)
-			return
-		}
-	}
 }
 
 func contains(out, text string) error {
